@@ -167,6 +167,7 @@ func (b *bucket) readArchive(key string) (rows []string) {
 func (w *world) checkBucket() {
 	s := w.sites
 	for _, old := range s.returned {
+		w.applies("superseded")
 		if requests := s.bucket.takeWrites(old.hosts...); len(requests) > 0 {
 			w.fail("superseded", "the old site changed the bucket: %q", requests)
 		}
@@ -175,7 +176,7 @@ func (w *world) checkBucket() {
 	s.listed = s.bucket.backups()
 	known := slices.Compact(slices.Sorted(slices.Values(slices.Concat(before, s.listed))))
 	for _, gone := range before {
-		if slices.Contains(s.listed, gone) || slices.Contains(s.deleted, gone.id()) {
+		if slices.Contains(s.listed, gone) || !w.applies("retention", skipIf(slices.Contains(s.deleted, gone.id()), "the user removed the backup")) {
 			continue
 		}
 		newer := slices.DeleteFunc(slices.Clone(known), func(other storedBackup) bool {
@@ -183,8 +184,6 @@ func (w *world) checkBucket() {
 		})
 		if len(newer) < keepVolumeBackups || gone.isState() && len(newer) < keepStateBackups {
 			w.fail("retention", "%s was deleted, and the only newer backups are %q", gone, newer)
-		} else if gone.isComplete() {
-			w.counts["backups that retention deleted"]++
 		}
 	}
 }

@@ -49,10 +49,11 @@ func (w *world) checkBudget() {
 	for _, stop := range w.cluster.stops() {
 		unplanned := w.label == "restart-daemon" || !slices.Contains(w.nodes, stop.node)
 		replaced := slices.ContainsFunc(stop.others, func(k container) bool { return k.replica() == stop.replica() })
-		if unplanned || replaced || size(stop.service(), stop.group()) == 0 {
+		if !w.applies("budget", skipIf(unplanned, "the daemon restarted or the node was removed"),
+			skipIf(replaced, "the member's replacement already serves"),
+			skipIf(size(stop.service(), stop.group()) == 0, "the service joins or leaves its group")) {
 			continue
 		}
-		w.counts["stops of members judged"]++
 		for _, service := range sortedKeys(w.groups) {
 			serving := map[string]bool{}
 			for _, k := range append(stop.others, stop.container) {

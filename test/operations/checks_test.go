@@ -27,7 +27,9 @@ func (w *world) check(c *command) {
 		w.checkBucket()
 	}
 	for _, k := range w.running {
-		if owner := k.env["NETWORK_OF"]; len(w.before.of(owner)) > 0 && w.before.stack(owner).Name != "" && slices.Contains(w.before.ids(k.stack()), k.id) && w.stack(owner).Name == "" {
+		owner := k.env["NETWORK_OF"]
+		inUse := len(w.before.of(owner)) > 0 && w.before.stack(owner).Name != "" && slices.Contains(w.before.ids(k.stack()), k.id)
+		if inUse && w.applies("removal") && w.stack(owner).Name == "" {
 			w.fail("removal", "%s was removed while %s uses its network", owner, k.service())
 		}
 	}
@@ -62,13 +64,15 @@ func (w *world) checkWriters(s event) {
 // checkPolicy verifies that a privileged container had a grant. A replica that already ran may be
 // replaced without one, as after a crash or in an automatic rollback, but not at a user's request.
 func (w *world) checkPolicy(s event, c *command) {
-	if !s.privileged || w.grants[s.stack()] || c.is("policy revoke") {
+	if !s.privileged {
 		return
 	}
 	requested := c.is("restart", "scale", "start", "run") && stackOf(c.target()) == s.stack() && !w.outage && w.overlap == nil
 	checksRestore := c.is("volume restore", "backup verify") && len(w.specs[s.service()]) > 0
 	replica := s.oneOff || checksRestore || slices.Contains(w.specs[s.service()], s.spec()) || !w.before.atRest(s.stack()) && len(w.before.of(s.service())) == 0 && w.isUnchanged(s.stack())
-	if requested || !replica {
+	granted := w.grants[s.stack()]
+	if w.applies("policy", skipIf(!granted && c.is("policy revoke"), "the grant was revoked during the step"),
+		skipIf(!granted && replica && !requested, "the container replaces a replica that already ran")) && !granted {
 		w.fail("policy", "%s started privileged, and %s has no grant", s.id, s.stack())
 	}
 }
@@ -86,7 +90,9 @@ func (w *world) checkProgress() {
 		return begun && st.Stopped == nil && st.Suspended == "" && !w.inCanary(st.Name)
 	}
 	moves := func() bool { return !slices.ContainsFunc(w.status.Stacks, stuck) }
-	if !moves() && !w.outage && w.canPlace() && !w.eventually(moves) {
+	if moves() {
+		w.applies("progress")
+	} else if w.applies("progress", w.skipInOutage(), w.skipUnlessPlaceable()) && !w.eventually(moves) {
 		w.fail("progress", "the rollout or removal of %s does not end", w.status.Stacks[slices.IndexFunc(w.status.Stacks, stuck)].Name)
 	}
 }
@@ -95,8 +101,11 @@ func (w *world) checkProgress() {
 // what it does to one of its stacks waits for approval.
 func (w *world) checkHeld() {
 	for _, st := range w.status.Stacks {
-		changed := w.before.atRest(st.Name) && !w.outage && w.overlap == nil && !slices.Equal(w.before.ids(st.Name), w.ids(st.Name))
-		if changed && w.git.closed && w.previous.closed && !strings.HasSuffix(st.Name, stagingSuffix) {
+		changed := func(check string) bool {
+			return w.applies(check, w.before.skipUnlessAtRest(st.Name), w.skipInOutage(), w.skipInOverlap()) &&
+				!slices.Equal(w.before.ids(st.Name), w.ids(st.Name))
+		}
+		if w.git.closed && w.previous.closed && !strings.HasSuffix(st.Name, stagingSuffix) && changed("window") {
 			w.fail("window", "%s changed outside its deployment window", st.Name)
 		}
 		for _, other := range w.status.Stacks {
@@ -106,7 +115,7 @@ func (w *world) checkHeld() {
 				_, inGit := w.git.deployed()[st.Name]
 				return !inGit && problemKind(st) == "approval" && st.Problem.Plan == other.Problem.Plan
 			}
-			if changed && stays && asks && !slices.ContainsFunc(w.status.Stacks, removal) && other.Source == st.Source {
+			if stays && asks && !slices.ContainsFunc(w.status.Stacks, removal) && other.Source == st.Source && changed("approval") {
 				w.fail("approval", "%s changed although the commit waits for approval because of %s", st.Name, other.Name)
 			}
 		}
@@ -119,7 +128,8 @@ func (w *world) checkStatus(st api.Stack) {
 	if st.Runtime == "healthy" && st.Replicas.Well == 0 && st.Replicas.Of > 0 && hadMembers && len(w.of(st.Name)) == 0 {
 		w.fail("status", "%s is shown as healthy, but its members have stopped and nothing runs", st.Name)
 	}
-	if w.local || !w.atRest(st.Name) || w.awaitsRename(st.Name) { // status describes a rename under the new name
+	if w.local || !w.applies("status", w.skipUnlessAtRest(st.Name),
+		skipIf(w.awaitsRename(st.Name), "a pending rename is shown under the new name")) {
 		return
 	}
 	if st.Sync == "synced" {
@@ -177,7 +187,7 @@ func (w *world) difference(r repository, stack string) string {
 // checkPassword verifies that a stored variable stays in the containers once it has arrived.
 func (w *world) checkPassword(stack string) {
 	for _, c := range w.of(stack) {
-		if want, expected := w.passwords[stack]; expected && c.env["PASSWORD"] != want {
+		if want, expected := w.passwords[stack]; expected && w.applies("variable") && c.env["PASSWORD"] != want {
 			w.fail("variable", "%s has PASSWORD=%s, but %s is stored", c.service(), c.env["PASSWORD"], want)
 			delete(w.passwords, stack)
 		}
@@ -191,6 +201,7 @@ const (
 
 // checkSecrecy verifies that output shows no stored value.
 func (w *world) checkSecrecy(args []string, output string) {
+	w.applies("secrecy")
 	if at := strings.Index(output, secretPrefix); at >= 0 {
 		w.fail("secrecy", "gitswarm %s shows a stored value: %s", strings.Join(args, " "), output[max(0, at-200):min(len(output), at+50)])
 	}
@@ -199,7 +210,8 @@ func (w *world) checkSecrecy(args []string, output string) {
 // checkStillRunning verifies that a step cost no service its containers.
 func (w *world) checkStillRunning() {
 	missing := func(c container) bool { return w.before.atRest(c.stack()) && len(w.of(c.service())) == 0 }
-	if !w.outage && w.canPlace() && !w.eventually(func() bool { return !slices.ContainsFunc(w.before.running, missing) }) {
+	if w.applies("availability", w.skipInOutage(), w.skipUnlessPlaceable()) &&
+		!w.eventually(func() bool { return !slices.ContainsFunc(w.before.running, missing) }) {
 		w.fail("availability", "%s no longer runs", w.before.running[slices.IndexFunc(w.before.running, missing)].service())
 	}
 }
@@ -247,7 +259,7 @@ func (w *world) outageStep(on bool) {
 		}
 		return true
 	}
-	if w.canPlace() && !w.eventually(isBack) {
+	if w.applies("availability", w.skipUnlessPlaceable()) && !w.eventually(isBack) {
 		w.fail("availability", "%s has restart: always, and stays down although the outage is over", down)
 	}
 	w.check(nil)
@@ -263,7 +275,11 @@ func (w *world) checkHarmlessCommit(stack string) {
 	// Such a stack was only healthy because the service was scaled to zero.
 	unproven := w.variables[stack]["MODE"] == "crash" || w.variables[stack]["TAG"] == "bad" || strings.Contains(w.inputs(w.git, stack), "tag:bad")
 	repeats := problemKind(w.stack(stack)) == "quarantine" && w.isUnchanged(stack) // content that was rolled back before
-	if sync := w.stack(stack).Sync; harmless && !unproven && !repeats && !w.outage && w.before.atRest(stack) && (sync == "rolled-back" || sync == "failed") {
+	if !harmless || !w.applies("base", w.skipInOutage(), w.before.skipUnlessAtRest(stack),
+		skipIf(unproven, "a broken service is scaled to zero"), skipIf(repeats, "the content was rolled back before")) {
+		return
+	}
+	if sync := w.stack(stack).Sync; sync == "rolled-back" || sync == "failed" {
 		w.fail("base", "a commit that only changes a variable of the healthy stack %s is %s", stack, sync)
 	}
 }
@@ -343,13 +359,14 @@ var publishedPort = regexp.MustCompile(`\b[12]\d{4}\b`)
 
 func (w *world) checkSteps(st api.Stack, planned api.PlannedStack, text string) {
 	if !w.atRest(st.Name) || st.Sync != "synced" {
+		w.applies("plan of steps", "the commit is not deployed")
 		return
 	}
 	for _, s := range st.Services {
 		for _, port := range publishedPort.FindAllString(strings.Join(s.Ports, " "), -1) {
 			was := func(old api.Service) bool { return strings.Contains(strings.Join(old.Ports, " "), port) }
 			wasOpen := func(old api.Stack) bool { return slices.ContainsFunc(old.Services, was) }
-			if !slices.ContainsFunc(w.before.status.Stacks, wasOpen) && !strings.Contains(text, port) {
+			if !slices.ContainsFunc(w.before.status.Stacks, wasOpen) && w.applies("plan of ports") && !strings.Contains(text, port) {
 				w.fail("plan of ports", "%s now publishes port %s, which the plan did not name", s.ID, port)
 			}
 		}
@@ -357,8 +374,9 @@ func (w *world) checkSteps(st api.Stack, planned api.PlannedStack, text string) 
 			return step.Verb != "adjust" && (step.Target == s.ID || strings.HasPrefix(step.Target, s.ID+"."))
 		})
 		replaced := !slices.Equal(w.before.ids(s.ID), w.ids(s.ID))
-		builds := slices.ContainsFunc(planned.Steps, func(step api.Step) bool { return step.Verb == "build" }) // perhaps the same image again
-		if w.before.atRest(st.Name) && !w.outage && w.overlap == nil && replaced != announced && (replaced || !builds) {
+		builds := slices.ContainsFunc(planned.Steps, func(step api.Step) bool { return step.Verb == "build" })
+		if w.applies("plan of steps", w.before.skipUnlessAtRest(st.Name), w.skipInOutage(), w.skipInOverlap(),
+			skipIf(builds && !replaced, "a build may yield the same image")) && replaced != announced {
 			w.fail("plan of steps", "the containers of %s changed: %v, but the plan was %v", s.ID, replaced, planned.Steps)
 		}
 	}

@@ -101,7 +101,7 @@ func (w *world) run(in invocation) *command {
 }
 
 func (w *world) checkEffect(c *command) {
-	if effect := effects[c.name]; effect != nil && c.exit == 0 {
+	if effect := effects[c.name]; effect != nil && w.applies("effect of "+c.name, skipIf(c.exit != 0, "the exit code is not 0")) {
 		if problem := effect(w, c); problem != "" {
 			w.fail("effect", "gitswarm %s exited with 0, but %s", strings.Join(c.args, " "), problem)
 		}

@@ -156,6 +156,7 @@ func (w *world) checkSources() {
 		if c.source == "" || os.WriteFile(filepath.Join(c.source, "written"), []byte(c.id), 0o644) != nil && !isMain(strings.TrimSuffix(c.source, "/root/src")) {
 			continue // it has just ended
 		}
+		w.applies("working tree")
 		if got, _ := os.ReadFile(filepath.Join(c.env["SOURCE_DIR"], "written")); string(got) != c.id {
 			w.fail("working tree", "what %s wrote to /src is not in %s", c.service(), c.env["SOURCE_DIR"])
 		}
@@ -164,9 +165,14 @@ func (w *world) checkSources() {
 
 func (w *world) checkLedger(identity string, holders []container) {
 	l := w.data.ledgers[identity]
+	check := "data"
+	if identity != withoutSlot(identity) {
+		check = "identity"
+	}
 	sees := slices.IndexFunc(holders, func(c container) bool { return containsAll(c.rows(), l.rows) })
 	switch {
 	case sees >= 0:
+		w.applies(check)
 		l.service, l.volume = holders[sees].service(), holders[sees].volume
 		toCome := w.stack(stackOf(l.service)).Sync != "synced" || slices.ContainsFunc(w.status.Problems, func(p api.Problem) bool {
 			return p.Subject == holders[sees].node && strings.Contains(p.Text, "is drained but still runs")
@@ -174,13 +180,17 @@ func (w *world) checkLedger(identity string, holders []container) {
 		l.confirmed = l.confirmed && toCome
 		return
 	case len(holders) == 0 && (w.isDeployed(identity) || w.asksAbout(l.volume)):
+		w.applies(check, "the database does not run")
 		return
 	case len(holders) == 0 && (w.label == "rollback" || w.endsRollback(stackOf(l.service))): // git still has the service, and contents guards its volume
+		w.applies(check, "a rollback removed the database")
 	case l.confirmed && !slices.ContainsFunc(holders, func(c container) bool { return w.isSuccessor(c, l.volume) }):
+		w.applies(check, "the user confirmed a message that names the volume")
 	case len(holders) > 0:
+		w.applies(check)
 		c := holders[0]
 		w.fail(dataCheck(c), "%s wrote %v to %s, and now sees %v in %s on %s", c.perReplica(l.service), l.rows, l.volume, c.rows(), c.volume, c.node)
-	case !strings.HasPrefix(l.volume, "/") && !w.isShared(l.volume):
+	case w.applies(check, skipIf(strings.HasPrefix(l.volume, "/") || w.isShared(l.volume), "the removed database's files are shared or on the host")):
 		w.fail("data", "%s was removed, and nobody confirmed a message that names its volume %s", l.service, l.volume)
 	}
 	delete(w.data.ledgers, identity)

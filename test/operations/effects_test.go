@@ -275,7 +275,9 @@ func awaitedSync(w *world, c *command) string {
 }
 
 func keepsServices(w *world, c *command) string {
-	if !c.has("--force") {
+	if c.has("--force") {
+		w.applies("availability", "the command was forced")
+	} else {
 		w.checkStillRunning()
 	}
 	return ""
@@ -291,6 +293,7 @@ func deletesUnusedVolumes(w *world, c *command) string {
 		stack := stackOf(volume)
 		inGit := w.before.hasSource(stack) && w.git.invalid == "" && problemKind(w.before.stack(stack)) != "load" && w.git.mounts(volume)
 		mounted := slices.ContainsFunc(w.before.running, func(k container) bool { return k.volume == w.data.onDisk(volume) })
+		w.applies("deletion")
 		if inGit || mounted || !names(c.target()+" "+c.text(), volume) {
 			w.fail("deletion", "volume %s was deleted, although it is in use or was not named", volume)
 		}
@@ -310,11 +313,15 @@ func (w *world) isResponsive(stack string) bool {
 		w.before.hasSource(stack) && !ungranted && harmless && !w.outage && !w.inCanary(stack) && w.canPlace()
 }
 
+func (w *world) skipUnlessResponsive(stack string) exemption {
+	return skipIf(!w.isResponsive(stack), "the stack is held or cannot start new containers")
+}
+
 // checkDelivery verifies that a new password or secret reaches the revision that runs, and changes nothing else.
 func (w *world) checkDelivery(c *command) {
 	if c.is("secret set") {
 		for _, k := range w.running {
-			if k.secret != "" && k.secret != c.stdin && c.exit == 0 && w.isResponsive(k.stack()) {
+			if k.secret != "" && c.exit == 0 && w.applies("secret", w.skipUnlessResponsive(k.stack())) && k.secret != c.stdin {
 				w.fail("secret", "%s still has the old secret", k.service())
 			}
 		}
@@ -329,7 +336,8 @@ func (w *world) checkDelivery(c *command) {
 	others := slices.ContainsFunc(sortedKeys(w.variables[stack]), func(name string) bool { return name == "TAG" || strings.HasPrefix(name, "LOCATION") })
 	// Builds belong to a source, so one that was added again has no image for an earlier commit.
 	needsBuild := slices.Contains(w.script, "gitswarm source rm SOURCE") && strings.Contains(c.text(), "built only for the newest commit")
-	if !sets || others || needsBuild || !w.isResponsive(stack) {
+	if !sets || !w.applies("variable", w.skipUnlessResponsive(stack),
+		skipIf(others, "other variables select an image or a volume"), skipIf(needsBuild, "the source was added again and lacks the build")) {
 		return
 	}
 	w.passwords[stack] = password
@@ -339,6 +347,7 @@ func (w *world) checkDelivery(c *command) {
 		}
 		return slices.Sorted(slices.Values(all))
 	}
+	w.applies("base")
 	if before, now := shape(w.before), shape(w.observation); !slices.Equal(before, now) {
 		w.fail("base", "a new password changed %q to %q", before, now)
 	}

@@ -41,6 +41,11 @@ func TestMain(m *testing.M) {
 	defer os.RemoveAll(home)
 	isolateCLI(home)
 	m.Run()
+	if path := os.Getenv(tallyEnv); path != "" {
+		total.save(path)
+	} else {
+		total.print(os.Stdout)
+	}
 }
 
 // A tier creates a world for a script's header, passes it to play, and removes it.
@@ -76,16 +81,15 @@ func explore(t *testing.T, run tier, seeds uint64, isReal bool) {
 	var shrunk sync.Map
 	var passed atomic.Int64
 	var running sync.WaitGroup
-	played := make([]map[string]int, len(order))
 	slots := make(chan struct{}, *jobsFlag)
-	for at, name := range order {
+	for _, name := range order {
 		if slots <- struct{}{}; stopped(t) {
 			break
 		}
 		running.Go(func() {
 			defer func() { <-slots }()
 			w := jobs[name]()
-			played[at] = w.counts
+			total.add(w.checks, w.counts)
 			if len(w.findings) == 0 {
 				passed.Add(1)
 			}
@@ -105,22 +109,7 @@ func explore(t *testing.T, run tier, seeds uint64, isReal bool) {
 		})
 	}
 	running.Wait()
-	printCounts(played)
 	fmt.Printf("%s: %d of %d sequences passed\n", t.Name(), passed.Load(), len(order))
-}
-
-// printCounts prints how often each rare operation ran, and in how many sequences.
-func printCounts(sequences []map[string]int) {
-	total, in := map[string]int{}, map[string]int{}
-	for _, counts := range sequences {
-		for name, n := range counts {
-			total[name] += n
-			in[name] += min(n, 1)
-		}
-	}
-	for _, name := range sortedKeys(total) {
-		fmt.Printf("%5d in %3d sequences: %s\n", total[name], in[name], name)
-	}
 }
 
 // stopped reports whether -failfast ends the search.
@@ -134,18 +123,23 @@ const batchSize = 50
 
 // exploreInBatches runs the seeds that the flags select in a series of child processes.
 func exploreInBatches(t *testing.T) {
-	total := regexp.MustCompile(t.Name() + `: (\d+) of \d+ sequences passed\n`)
+	summary := regexp.MustCompile(t.Name() + `: (\d+) of \d+ sequences passed\n`)
 	passed := 0
 	for first, end := *firstFlag, *firstFlag+*seedsFlag; first < end && !stopped(t); first += batchSize {
 		args := append(slices.Clone(os.Args[1:]), "-test.run=^"+t.Name()+"$", fmt.Sprint("-first=", first), fmt.Sprint("-seeds=", min(batchSize, end-first)))
-		output, err := exec.CommandContext(t.Context(), os.Args[0], args...).CombinedOutput()
-		if match := total.FindSubmatch(output); match != nil {
+		batch, path := exec.CommandContext(t.Context(), os.Args[0], args...), filepath.Join(t.TempDir(), "tally")
+		batch.Env = append(os.Environ(), tallyEnv+"="+path)
+		output, err := batch.CombinedOutput()
+		if err := total.addFile(path); err != nil {
+			t.Errorf("the batch from seed %d did not finish: %v", first, err)
+		}
+		if match := summary.FindSubmatch(output); match != nil {
 			n, _ := strconv.Atoi(string(match[1]))
 			passed += n
 		}
 		if err != nil {
 			t.Fail()
-			fmt.Printf("%s", total.ReplaceAll(output, nil))
+			fmt.Printf("%s", summary.ReplaceAll(output, nil))
 		}
 	}
 	fmt.Printf("%s: %d of %d sequences passed\n", t.Name(), passed, *seedsFlag)

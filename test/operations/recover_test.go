@@ -22,7 +22,7 @@ func (w *world) recover() {
 	}
 	w.label = "commit"
 	w.edit([]string{"repair"})
-	if len(w.tree.stacks) == 0 {
+	if !w.applies("dead end", skipIf(len(w.tree.stacks) == 0, "there is no stack")) {
 		return
 	}
 	if w.local {

@@ -57,7 +57,9 @@ func TestFixedFaultsStayFixed(t *testing.T) {
 	paths, _ := filepath.Glob("testdata/*.txt")
 	for _, path := range paths {
 		t.Run(filepath.Base(path), func(t *testing.T) {
-			if w := replay(t, simulate, readScript(path)); len(w.findings) > 0 {
+			w := replay(t, simulate, readScript(path))
+			total.add(w.checks, w.counts)
+			if len(w.findings) > 0 {
 				t.Errorf("%s\n%s", w.findings[0].text, &w.log)
 			}
 		})

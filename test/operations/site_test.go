@@ -125,6 +125,8 @@ func (w *world) ensureCheckpoint() bool {
 	return s.checkpoint != nil
 }
 
+const unrecoverable exemption = "a stack was changing, or has data without a backup"
+
 // restoreOnSpare restores the checkpoint on the spare host, and compares the result with it.
 func (w *world) restoreOnSpare(gitDown bool, flags ...string) (restored snapshot, backups map[string][]string) {
 	s, cp := w.sites, w.sites.checkpoint
@@ -150,6 +152,7 @@ func (w *world) restoreOnSpare(gitDown bool, flags ...string) (restored snapshot
 	hosts := []*lab.Host{s.spare}
 	restored = takeSnapshot(hosts)
 	w.counts[w.label]++
+	w.applies("restore", skipIf(r.exit != 0 && len(stacks) < len(cp.status.Stacks), unrecoverable))
 	if r.exit == 0 {
 		w.counts[w.label+" with exit code 0"]++
 		w.checkServes(restored)
@@ -161,7 +164,9 @@ func (w *world) restoreOnSpare(gitDown bool, flags ...string) (restored snapshot
 	if w.log.WriteString(restored.summary()); !same {
 		w.fail("restored revision", "%s", strings.Join(cp.differences(restored, stacks), "\n"))
 	}
-	w.counts["restored stacks compared"] += len(stacks)
+	for _, st := range cp.status.Stacks {
+		w.applies("restored revision", skipIf(!slices.Contains(stacks, st.Name), unrecoverable))
+	}
 	w.checkSettings(restored)
 	w.checkRestoredRows(restored, backups)
 	return restored, backups
@@ -171,7 +176,7 @@ func (w *world) restoreOnSpare(gitDown bool, flags ...string) (restored snapshot
 func (w *world) checkServes(restored snapshot) {
 	cp := w.sites.checkpoint
 	for _, c := range cp.running {
-		if cp.isSteady(c.stack()) && len(restored.of(c.service())) == 0 {
+		if w.applies("exit code", skipIf(!cp.isSteady(c.stack()), "the stack was changing")) && len(restored.of(c.service())) == 0 {
 			w.fail("exit code", "restore exited with 0, but %s does not run", c.service())
 			return
 		}
@@ -180,6 +185,7 @@ func (w *world) checkServes(restored snapshot) {
 
 func (w *world) checkSettings(restored snapshot) {
 	cp := w.sites.checkpoint
+	w.applies("restored settings")
 	names := slices.Concat(sortedKeys(cp.settings), sortedKeys(restored.settings))
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 		if name == "the cluster's acmeUrl" && w.label == "rehearse" {
@@ -196,18 +202,16 @@ func (w *world) checkSettings(restored snapshot) {
 func (w *world) checkRestoredRows(restored snapshot, backups map[string][]string) {
 	for _, c := range restored.running {
 		known := slices.ContainsFunc(w.sites.checkpoint.volumes, func(v api.Volume) bool { return storedName(v) == c.volume })
-		if c.dir == "" || !known {
+		if c.dir == "" {
 			continue
 		}
 		want, saved := backups[c.volume]
 		switch rows := c.rows(); {
-		case !c.isRunning():
+		case !w.applies("restored data", skipIf(!known, "the state backup does not list the volume"), skipIf(!c.isRunning(), "the container has ended")):
 		case !saved:
 			w.fail("restored data", "%s started with %v, although %s has no backup and was not released", c.service(), rows, c.volume)
 		case !slices.Equal(rows, want):
 			w.fail("restored data", "%s has %v, but the newest backup of %s has %v", c.service(), rows, c.volume, want)
-		default:
-			w.counts["restored volumes compared"]++
 		}
 	}
 }
@@ -218,6 +222,7 @@ func (w *world) rehearse(gitDown bool) {
 		return
 	}
 	s := w.sites
+	w.applies("rehearsal")
 	trial, backups := w.restoreOnSpare(gitDown, "--rehearsal")
 	for _, c := range trial.running {
 		if c.dir != "" && !strings.HasPrefix(c.volume, "/") {
@@ -378,6 +383,7 @@ func (w *world) returnSite() {
 
 // useOldSite verifies that a superseded site serves, stores its backups on nodes, and reports why.
 func (w *world) useOldSite(old *lostSite) {
+	w.applies("old site")
 	manager, missing := old.hosts[0], ""
 	serves := func(now snapshot) bool {
 		for _, c := range old.running {

@@ -69,17 +69,18 @@ func (w *world) isWorse(a, b peerSet) bool {
 // volumes, or changed where the peers may run.
 func (w *world) checkSpread() {
 	verb, _, _ := strings.Cut(w.label, " ")
-	if slices.Contains([]string{"node", "volume", "backup", "leave", "restart-daemon"}, verb) || w.overlap != nil && w.overlap.is("node drain") {
-		return
-	}
+	moves := slices.Contains([]string{"node", "volume", "backup", "leave", "restart-daemon"}, verb) || w.overlap != nil && w.overlap.is("node drain")
 	before, now := w.before.peers(), w.peers()
 	for _, name := range sortedKeys(before) {
 		was, is := before[name], now[name]
-		if len(was) < 2 || !w.before.atRest(was.stack()) || !w.atRest(was.stack()) || !slices.Equal(was.constraints(), is.constraints()) {
+		if len(was) < 2 {
 			continue
 		}
 		active := w.activeNodes()
-		if slices.ContainsFunc(was, func(c container) bool { return !slices.Contains(active, c.node) }) {
+		evicted := slices.ContainsFunc(was, func(c container) bool { return !slices.Contains(active, c.node) })
+		if !w.applies("spread", skipIf(moves, "the step is about nodes or volumes"),
+			w.before.skipUnlessAtRest(was.stack()), w.skipUnlessAtRest(was.stack()), skipIf(evicted, "a node is drained or paused"),
+			skipIf(!slices.Equal(was.constraints(), is.constraints()), "the replicas or their constraints changed")) {
 			continue
 		}
 		if !slices.Equal(w.before.ids(was[0].service()), w.ids(was[0].service())) {
@@ -181,7 +182,7 @@ func (w *world) checkPrediction(c *command) {
 	}
 	for _, k := range w.running {
 		elsewhere := slices.ContainsFunc(w.of(k.service()), func(other container) bool { return other.node != node })
-		if !elsewhere && w.atRest(k.stack()) && !strings.Contains(c.stdout, k.service()) {
+		if !elsewhere && w.applies("plan of a lost node", w.skipUnlessAtRest(k.stack())) && !strings.Contains(c.stdout, k.service()) {
 			w.fail("plan of a lost node", "%s runs only on %s, but the plan does not name it: %s", k.service(), node, c.text())
 			return
 		}

@@ -58,7 +58,8 @@ type world struct {
 	script   []string
 	label    string // what the current step is, without its arguments
 	findings []finding
-	counts   map[string]int // of rare operations and what the checks compared
+	counts   map[string]int // of rare events
+	checks   checkCounts
 	log      strings.Builder
 }
 
@@ -89,7 +90,7 @@ func newWorld(c cluster, dir, header string, p pace) *world {
 		commits: map[string]repository{}, names: map[string][]string{}, grants: map[string]bool{},
 		variables: map[string]map[string]string{}, passwords: map[string]string{}, proven: map[string]string{},
 		specs: map[string][]string{}, messages: map[string]string{}, data: newData(), counts: map[string]int{},
-		zones: map[string]string{}, groups: map[string]string{},
+		zones: map[string]string{}, groups: map[string]string{}, checks: checkCounts{},
 	}
 	w.nodes, w.local = parseHeader(header)
 	w.tree, w.git, w.previous = w.tree.clone(), w.tree.clone(), w.tree.clone()
