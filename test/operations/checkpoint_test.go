@@ -137,6 +137,8 @@ func (w *world) rewind(cp *checkpoint) {
 	clear(w.data.ledgers)
 	clear(w.data.contents)
 	clear(w.data.aside)
+	clear(w.data.seen)
+	clear(w.data.restored)
 	w.data.shown = maps.Clone(cp.shown)
 }
 

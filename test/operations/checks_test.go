@@ -17,6 +17,7 @@ func (w *world) check(c *command) {
 		w.checkPolicy(s, c)
 		w.checkAuthors(s.container, s.found)
 	}
+	w.expireWriters()
 	w.checkOverlap()
 	w.checkProgress()
 	w.checkBudget()
@@ -48,14 +49,23 @@ func (w *world) check(c *command) {
 // share a volume.
 func (w *world) checkWriters(s event) {
 	isServer := func(c container) bool { return c.env["ROLE"] != "app" && c.dir != "" && !c.oneOff }
-	for _, other := range s.others {
+	if !isServer(s.container) {
+		return
+	}
+	rivals := slices.DeleteFunc(slices.Clone(s.others), func(other container) bool {
 		sameFiles := other.node == s.node && other.inode == s.inode
 		sameVolume := other.files() == s.files() && !strings.HasPrefix(s.volume, "/")
-		sameApplication := other.identity() == s.identity() || other.env["BUILT"]+s.env["BUILT"] == ""
-		deliberate := other.stack() == s.stack() && other.identity() != s.identity() // one Compose file says so
-		named := func(c container) bool { return strings.Contains(w.approved, "while "+c.service()+" does too") }
-		approved := s.isMember() && (named(other) || named(s.container)) // a known database is refused instead
-		if isServer(s.container) && isServer(other) && sameApplication && (sameFiles || sameVolume) && !deliberate && !approved {
+		return !isServer(other) || !sameFiles && !sameVolume
+	})
+	if len(rivals) == 0 {
+		w.applies("writers")
+	}
+	for _, other := range rivals {
+		distinct := other.identity() != s.identity()
+		approved := s.isMember() && w.mayBothWrite(s.container, other) // a known database is refused instead
+		if w.applies("writers", skipIf(distinct && other.env["BUILT"]+s.env["BUILT"] != "", "a built image may be another application"),
+			skipIf(distinct && other.stack() == s.stack(), "one Compose file puts both on the volume"),
+			skipIf(approved, "the user approved these two writers")) {
 			w.fail("writers", "%s started on %s while %s was writing to it", s.id, s.volume, other.id)
 		}
 	}
@@ -250,9 +260,7 @@ func (w *world) outageStep(on bool) {
 	isBack := func() bool {
 		for _, st := range w.status.Stacks {
 			for _, s := range st.Services {
-				// After a rollback across a rename, the container's environment has the stack's former name.
-				runs := slices.ContainsFunc(w.running, func(k container) bool { return k.service() == s.ID || strings.HasPrefix(k.id, s.ID+".") })
-				if down = s.ID; st.Running != "" && st.Stopped == nil && s.Replicas.Of > 0 && len(w.specs[s.ID]) > 0 && !runs {
+				if down = s.ID; st.Running != "" && st.Stopped == nil && s.Replicas.Of > 0 && len(w.specs[s.ID]) > 0 && w.count(s.ID) == 0 {
 					return false
 				}
 			}
@@ -295,6 +303,7 @@ func (w *world) plans(ref string) (plans []plan) {
 		p, r := plan{source: source.ID}, w.quietly("plan", ref, "--source", source.ID, "-o", "json")
 		if json.Unmarshal([]byte(r.stdout), &p.Plan) != nil {
 			w.logf("    plan: %s", r.text())
+			w.applies("plan of approvals", "the commit cannot be planned")
 			continue
 		}
 		if strings.Contains(w.inputsOfAll(), "override") || *verboseFlag {
@@ -317,43 +326,84 @@ func indent(text string) string {
 	return "    | " + strings.ReplaceAll(strings.TrimSpace(text), "\n", "\n    | ")
 }
 
+// stack returns the plan for a stack, and the stack as status should show it after the push.
+func (p plan) stack(name string) (planned api.PlannedStack, predicted api.Stack) {
+	if i := slices.IndexFunc(p.Stacks, func(s api.PlannedStack) bool { return s.Name == name }); i >= 0 {
+		planned = p.Stacks[i]
+	}
+	return planned, api.Stack{Name: name, Problem: planned.Problem}
+}
+
 // checkPlans verifies that a push did what its plan said.
 func (w *world) checkPlans(plans []plan) {
 	for _, p := range plans {
-		var announced, asked []string
-		judged := true
 		for _, st := range w.status.Stacks {
-			var planned api.PlannedStack
-			if i := slices.IndexFunc(p.Stacks, func(s api.PlannedStack) bool { return s.Name == st.Name }); i >= 0 {
-				planned = p.Stacks[i]
-			}
-			said, is := problemKind(api.Stack{Problem: planned.Problem}), problemKind(st)
-			_, inGit := w.git.deployed()[st.Name]
-			switch {
-			case st.Source != p.source:
+			if st.Source != p.source {
 				continue
-			case st.Sync == "suspended" || st.Suspended != "" || is == "applied" || is == "building" || is == "build-failed",
-				len(plans) > 1 && is == "waiting",               // for another environment's part of the commit, which has its own plan
-				said == "waiting" && is != said,                 // what it waited for has happened, and the plan could not see beyond that
-				said == "load" && len(w.variables[st.Name]) > 0: // the plan of a branch may not use stored variables in public keys
-				judged = false
-			case inGit && (said == "policy") != (is == "policy"), inGit && (said == "load") != (is == "load"):
+			}
+			w.checkPlannedApproval(p, st)
+			planned, predicted := p.stack(st.Name)
+			said, is := problemKind(predicted), problemKind(st)
+			if !w.applies("plan of refusals", w.skipUnforeseeable(p, st),
+				skipIf(st.Sync == "suspended" || st.Suspended != "" || is == "applied", "the stack is suspended"),
+				skipIf(is == "building" || is == "build-failed", "the stack's images are not built")) {
+				w.applies("plan of steps", "the refusals were not compared")
+				continue
+			}
+			_, inGit := w.git.deployed()[st.Name]
+			if inGit && ((said == "policy") != (is == "policy") || (said == "load") != (is == "load")) {
 				w.fail("plan of refusals", "for %s, the plan had the problem %q, and the push has %q", st.Name, said, is)
-			default:
-				w.checkSteps(st, planned, p.text)
 			}
-			if said == "approval" {
-				announced = append(announced, st.Name)
-			}
-			if earlier := w.before.stack(st.Name).Problem; is == "approval" && (inGit || said == is || earlier == nil || earlier.Plan != st.Problem.Plan) {
-				asked = append(asked, st.Name)
-			}
-		}
-		if judged && (len(announced) > 0) != (len(asked) > 0) {
-			w.fail("plan of approvals", "the plan named an approval for %v, and the push waits for one for %v", announced, asked)
+			w.checkSteps(st, planned, p.text)
 		}
 	}
 }
+
+// skipUnforeseeable exempts a stack whose outcome a plan cannot know.
+func (w *world) skipUnforeseeable(p plan, st api.Stack) exemption {
+	_, predicted := p.stack(st.Name)
+	switch said, is := problemKind(predicted), problemKind(st); {
+	case said == is:
+	case len(w.status.Sources) > 1 && is == "waiting":
+		return "a stack waits for another environment's part of the commit"
+	case said == "waiting":
+		return "what the plan waited for has happened since"
+	case said == "load" && len(w.variables[st.Name]) > 0:
+		return "the plan of a branch may not use stored variables"
+	}
+	return ""
+}
+
+// checkPlannedApproval verifies that a stack waits for approval if and only if the plan said so, and
+// for the same reasons.
+func (w *world) checkPlannedApproval(p plan, st api.Stack) {
+	risks := func(st api.Stack) []risk {
+		if planOf(st) == "" {
+			return nil
+		}
+		return risksIn(st.Name, st.Problem.Text)
+	}
+	_, predicted := p.stack(st.Name)
+	announced, asked := risks(predicted), risks(st)
+	if slices.Equal(announced, asked) {
+		w.applies("plan of approvals")
+		return
+	}
+	_, inGit := w.git.deployed()[st.Name]
+	earlier := !inGit && announced == nil && planOf(w.before.stack(st.Name)) == planOf(st)
+	exemptions := []exemption{skipIf(earlier, "an earlier commit asked for the stack's removal")}
+	for _, other := range w.status.Stacks {
+		_, otherPredicted := p.stack(other.Name)
+		if other.Name == st.Name || sharePlan(st, other) || sharePlan(predicted, otherPredicted) {
+			exemptions = append(exemptions, w.skipUnforeseeable(p, other))
+		}
+	}
+	if w.applies("plan of approvals", exemptions...) {
+		w.fail("plan of approvals", "for %s, the plan named %q (%s), and the push asks about %q (%s)", st.Name, announced, problemKind(predicted), asked, problemKind(st))
+	}
+}
+
+func sharePlan(a, b api.Stack) bool { return planOf(a) != "" && planOf(a) == planOf(b) }
 
 var publishedPort = regexp.MustCompile(`\b[12]\d{4}\b`)
 

@@ -137,12 +137,18 @@ func (c *container) mount(source, dir string) {
 }
 
 // rows lists what is in the container's /data.
-func (c container) rows() (names []string) {
-	entries, _ := os.ReadDir(c.dir)
+func (c container) rows() []string {
+	names, _ := c.readRows()
+	return names
+}
+
+// readRows fails if the container has no /data or has ended.
+func (c container) readRows() (names []string, err error) {
+	entries, err := os.ReadDir(c.dir)
 	for _, entry := range entries {
 		names = append(names, entry.Name())
 	}
-	return names
+	return names, err
 }
 
 func parseEnv(list []string) map[string]string {

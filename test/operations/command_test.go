@@ -6,20 +6,28 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/gitswarm/gitswarm/manager/status"
 )
 
 // command is a gitswarm command that the user ran.
 type command struct {
 	invocation
 	result
-	name     string   // such as "volume move"
-	operands []string // what follows the name
-	volumes  []string // that existed before it
+	name     string          // such as "volume move"
+	operands []string        // what follows the name
+	volumes  []string        // that existed before it
+	backups  []status.Backup // likewise
 }
 
 func (c *command) is(names ...string) bool { return c != nil && slices.Contains(names, c.name) }
 func (c *command) has(flag string) bool    { return slices.Contains(c.operands, flag) }
 func (c *command) stack() string           { return stackOf(c.target()) }
+
+// wasRefused reports whether admission rejected the command.
+func (c *command) wasRefused() bool { return c.exit != 0 && refusal.MatchString(c.text()) }
+
+var refusal = regexp.MustCompile(`nothing was (changed|removed|applied)`)
 
 // target returns the first operand, without a value that is assigned to it.
 func (c *command) target() string {
@@ -76,6 +84,10 @@ func (w *world) run(in invocation) *command {
 	if c.is("volume prune", "volume rm", "down") {
 		c.volumes = w.volumes()
 	}
+	if c.is("volume restore") {
+		w.noteBackups()
+		c.backups = w.backupList()
+	}
 	w.label = c.name
 	c.result = w.cluster.gitswarm(c.invocation)
 	w.logf("  gitswarm %s: exit %d\n%s", strings.Join(c.args, " "), c.exit, indent(c.text()))
@@ -92,6 +104,7 @@ func (w *world) run(in invocation) *command {
 		after(w, c)
 	}
 	w.settle()
+	w.noteRequestsOf(c)
 	w.checkEffect(c)
 	if c.is("var set", "var import", "secret set") {
 		w.checkDelivery(c)
@@ -179,26 +192,6 @@ func (w *world) production() string {
 	return ""
 }
 
-func (w *world) noteMessage(text string) {
-	for _, id := range planID.FindAllString(text, -1) {
-		if !strings.Contains(w.messages[id], text) {
-			w.messages[id] += text + "\n"
-		}
-	}
-}
-
-// noteConfirmation records what the user agreed to by approving a plan or by passing --yes.
-func (w *world) noteConfirmation(c *command) {
-	if id := planID.FindString(strings.Join(c.operands, " ")); id != "" && c.exit != 1 {
-		w.data.confirm(w.messages[id])
-		w.approved += w.messages[id]
-	}
-	if (c.has("--yes") || c.has("--force")) && c.exit == 0 {
-		w.data.confirm(c.text())
-	}
-	w.noteMessage(c.text())
-}
-
 var (
 	suggested   = regexp.MustCompile("`gitswarm ([^`]+)`|(?:→|run:) gitswarm ([^\n;,(`]+)")
 	placeholder = regexp.MustCompile(`\b[A-Z]{3,}\b|…|['"]`)
@@ -215,14 +208,6 @@ func suggestions(text string) (commands [][]string) {
 		}
 	}
 	return commands
-}
-
-// namesCommand reports whether a message suggests a command with operands, which the user may have to fill in.
-func namesCommand(text string) bool {
-	return slices.ContainsFunc(suggested.FindAllStringSubmatch(text, -1), func(match []string) bool {
-		_, operands := splitCommand(strings.Fields(match[1] + match[2]))
-		return len(operands) > 0
-	})
 }
 
 // follow runs what status suggests for a subject or, without one, what the last command suggested.
@@ -271,9 +256,53 @@ func (w *world) directoryOf(stack string) (where invocation) {
 	return where
 }
 
-// runSuggested verifies that a suggested command works, or else names the command that must come first.
-func (w *world) runSuggested(where invocation, args []string) *command {
-	if len(args) == 0 || slices.Contains(args, "-f") || slices.Contains(args, "--follow") || slices.Contains(args, "--watch") {
+// runSuggested verifies that a suggested command works, if need be after the remedy that its error
+// names. The commands in blocked wait for this one. It returns the last attempt, or nil.
+func (w *world) runSuggested(where invocation, args []string, blocked ...string) *command {
+	c := w.typeSuggested(where, args)
+	for tried := append(slices.Clone(blocked), strings.Join(args, " ")); c != nil && !w.done(); c = w.typeSuggested(where, args) {
+		if c.exit != 1 {
+			w.applies("suggestion")
+			break
+		}
+		remedies := slices.DeleteFunc(suggestions(c.text()), func(remedy []string) bool {
+			name, _ := splitCommand(remedy)
+			return slices.Contains(readOnly, name) || slices.Contains(tried, strings.Join(remedy, " "))
+		})
+		if len(remedies) == 0 || len(tried) > maxRemedies {
+			w.failSuggestion(c)
+			break
+		}
+		if remedy := w.runSuggested(where, remedies[0], tried...); remedy == nil || remedy.exit == 1 {
+			break // it has been judged or counted as skipped
+		}
+		tried = append(tried, strings.Join(remedies[0], " "))
+		w.counts["suggestions repeated after their remedy"]++
+	}
+	return c
+}
+
+// maxRemedies limits how many other commands a suggested one may need.
+const maxRemedies = 4
+
+func (w *world) failSuggestion(c *command) {
+	// Status must not offer an approval that admission refuses.
+	needsCommit := c.is("source rm", "retry", "start") && c.wasRefused()
+	emptyCopy := c.is("volume undo") && c.has("--node") && strings.Contains(c.text(), "it was empty")
+	if w.applies("suggestion", skipIf(needsCommit, "admission refuses what only a commit can fix"),
+		skipIf(c.is("approve") && strings.Contains(c.text(), "the plan is out of date"), outdatedPlanIsOffered),
+		skipIf(emptyCopy, "the replica had written nothing to bring back")) {
+		w.fail("suggestion", "the suggested command gitswarm %s fails, and names no remedy that helps: %s", strings.Join(c.args, " "), c.text())
+	}
+}
+
+// typeSuggested runs a suggested command as a user would. It returns nil if the test cannot.
+func (w *world) typeSuggested(where invocation, args []string) *command {
+	if len(args) == 0 {
+		return nil
+	}
+	if slices.Contains(args, "-f") || slices.Contains(args, "--follow") || slices.Contains(args, "--watch") {
+		w.applies("suggestion", "the command does not end")
 		return nil
 	}
 	if (slices.Contains(args, "--purge") || slices.Contains(args, "drain")) && !slices.Contains(args, "--yes") {
@@ -283,17 +312,11 @@ func (w *world) runSuggested(where invocation, args []string) *command {
 		w.fail("suggestion", "gitswarm %s is not a command", strings.Join(args, " "))
 		return nil
 	} else if !w.cluster.hasCommand(args) || name == "init" || name == "up" && where.dir == "" {
+		w.applies("suggestion", "the command is not available here")
 		return nil
 	}
 	if !slices.Contains([]string{"up", "down", "leave"}, args[0]) {
 		where = invocation{}
 	}
-	c := w.run(invocation{node: where.node, dir: where.dir, args: args})
-	// Admission may refuse what only a commit can fix, but status must not offer such an approval.
-	needsCommit := c.is("source rm", "retry", "start") && (strings.Contains(c.text(), "nothing was changed") || strings.Contains(c.text(), "nothing was removed"))
-	emptyCopy := c.is("volume undo") && c.has("--node") && strings.Contains(c.text(), "it was empty") // of a replica that wrote nothing
-	if c != nil && c.exit == 1 && !namesCommand(c.text()) && !needsCommit && !emptyCopy {
-		w.fail("suggestion", "the suggested command gitswarm %s fails: %s", strings.Join(args, " "), c.text())
-	}
-	return c
+	return w.run(invocation{node: where.node, dir: where.dir, args: args})
 }

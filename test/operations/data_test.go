@@ -18,11 +18,15 @@ import (
 type data struct {
 	ledgers  map[string]*ledger   // by identity
 	contents map[string][]string  // rows by named volume, and by slot for a member
-	backups  [][]string           // the rows of each backup
 	aside    map[string][]string  // what undo brings back
 	shown    map[string]string    // the current names of renamed volumes; all else here uses their names on disk
 	authors  map[string]container // who wrote each row
 	written  int
+
+	backups  map[backupKey]*backup
+	known    map[string]bool     // the files that a database has ever run on
+	seen     map[string][]string // exactly what those hold, unless a command has replaced them since
+	restored map[string]restored // files that no database has run on since their restore
 }
 
 // ledger is what one database must see.
@@ -35,7 +39,8 @@ type ledger struct {
 func newData() data {
 	return data{
 		ledgers: map[string]*ledger{}, contents: map[string][]string{}, aside: map[string][]string{}, shown: map[string]string{},
-		authors: map[string]container{},
+		authors: map[string]container{}, backups: map[backupKey]*backup{},
+		known: map[string]bool{}, seen: map[string][]string{}, restored: map[string]restored{},
 	}
 }
 
@@ -69,21 +74,13 @@ func (d *data) destroy(volume string) {
 	volume = d.onDisk(volume)
 	d.confirm(volume)
 	d.aside[volume] = d.contents[volume]
-	maps.DeleteFunc(d.contents, func(files string, _ []string) bool { return withoutSlot(files) == volume })
+	deleteVolume(d.contents, volume)
+	deleteVolume(d.seen, volume)
+	deleteVolume(d.restored, volume)
 }
 
-// noteBackup records the rows that a backup of a volume has.
-func (d *data) noteBackup(volume string) {
-	volume = d.onDisk(volume)
-	before := len(d.backups)
-	for files, rows := range d.contents {
-		if withoutSlot(files) == volume {
-			d.backups = append(d.backups, rows)
-		}
-	}
-	if len(d.backups) == before {
-		d.backups = append(d.backups, nil)
-	}
+func deleteVolume[V any](byFiles map[string]V, volume string) {
+	maps.DeleteFunc(byFiles, func(files string, _ V) bool { return withoutSlot(files) == volume })
 }
 
 // undo exchanges a volume's contents for those that were set aside last.
@@ -106,6 +103,9 @@ func (w *world) checkData() {
 		}
 	}
 	w.checkSources()
+	w.checkRestored()
+	w.noteRows()
+	w.noteBackups()
 	holders := map[string][]container{}
 	for _, c := range w.running {
 		if c.dir != "" {
@@ -130,6 +130,7 @@ func (w *world) checkData() {
 			w.writeRow(c)
 		}
 	}
+	w.noteRows()
 }
 
 // dataCheck returns the name of the check that guards a container's rows.

@@ -2,7 +2,6 @@ package operations
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -29,17 +28,7 @@ var followUps = map[string]func(*world, *command){
 			w.pushed()
 		}
 	},
-	"volume restore": func(w *world, c *command) {
-		if c.exit == 0 {
-			w.data.destroy(c.target())
-		}
-	},
-	"volume backup": func(w *world, c *command) {
-		interrupted := strings.Contains(c.text(), context.DeadlineExceeded.Error())
-		if c.exit == 1 && (strings.Contains(c.text(), ": replica") || interrupted) { // the other replicas were backed up
-			w.data.noteBackup(c.target())
-		}
-	},
+	"volume restore": (*world).noteRestore,
 	"volume abandon": func(w *world, c *command) {
 		if c.exit == 0 {
 			w.data.destroy(c.target())
@@ -123,10 +112,13 @@ var effects = map[string]func(*world, *command) string{
 		got := len(w.of(c.target()))
 		return unless(c.operand(0) == fmt.Sprint(c.target(), "=", got), "%d containers run", got)
 	},
-	"stop": func(w *world, c *command) string { return unless(len(w.of(c.stack())) == 0, "containers still run") },
-	"start": func(w *world, c *command) string {
-		return unless(w.stack(c.stack()).Stopped == nil, "it is still stopped")
+	"stop": func(w *world, c *command) string {
+		if w.before.stack(c.stack()).Stopped == nil {
+			w.stoppedHealthy[c.stack()] = w.before.atRest(c.stack())
+		}
+		return unless(len(w.of(c.stack())) == 0, "containers still run")
 	},
+	"start": startsContainers,
 	"stack suspend": func(w *world, c *command) string {
 		return unless(w.stack(c.stack()).Suspended != "", "it is not suspended")
 	},
@@ -204,20 +196,13 @@ var effects = map[string]func(*world, *command) string{
 	},
 	"volume backup": func(w *world, c *command) string {
 		w.checkStillRunning()
-		w.data.noteBackup(c.target())
 		return unless(backupID.MatchString(w.quietly("backup", "ls", c.target()).stdout), "no backup is listed") + w.checkUploaded(c)
 	},
-	"volume restore": func(w *world, c *command) string {
-		w.checkStillRunning()
-		return each(w.running, "does not have the rows of a backup", func(k container) bool {
-			untouched := k.isMember() && slices.Contains(w.before.ids(k.service()), k.id) // the backup is another replica's
-			return k.volume != w.data.onDisk(c.target()) || untouched || slices.ContainsFunc(w.data.backups, func(rows []string) bool { return rows == nil || slices.Equal(rows, k.rows()) })
-		})
-	},
+	"volume restore":  keepsServices,
 	"volume failover": keepsServices, "volume undo": keepsServices, "volume sync": keepsServices, "volume adopt": keepsServices, "stack rebalance": keepsServices,
 	"leave": keepsServices, "node rm": keepsServices, "cluster rotate-ca": keepsServices, "cluster set": keepsServices,
 	"cluster rotate-keys": keepsServices, "secret rotate-key": keepsServices, "image prune": keepsServices,
-	"node drain": func(w *world, c *command) string { return lists(w, "drain", true, "node", "inspect", c.target()) },
+	"node drain": emptiesNodes,
 	"node pause": func(w *world, c *command) string { return lists(w, "pause", true, "node", "inspect", c.target()) },
 	"node activate": func(w *world, c *command) string {
 		return lists(w, "active", true, "node", "inspect", c.target())

@@ -17,7 +17,7 @@ var checkNames = []string{
 	"plan of a lost node", "plan of approvals", "plan of ports", "plan of refusals", "plan of steps", "policy",
 	"progress", "rehearsal", "removal", "restore", "restored data", "restored revision", "restored settings",
 	"retention", "secrecy", "secret", "spread", "status", "suggestion", "superseded", "variable", "window",
-	"working tree", "writers",
+	"working tree", "writers", "consent", "drain", "drain replacement", "restored rows", "start",
 }
 
 // An exemption is the reason why a check cannot be applied, or "".
@@ -48,8 +48,7 @@ func (o observation) skipUnlessAtRest(stack string) exemption {
 // applies counts one occasion for a check, and reports whether no exemption holds.
 func (w *world) applies(check string, exemptions ...exemption) bool {
 	for _, reason := range exemptions {
-		if reason != "" {
-			w.logf("    skipped %s: %s", check, reason)
+		if reason != "" && reason != w.revoked {
 			w.checks.add(check, reason, 1)
 			return false
 		}

@@ -49,11 +49,14 @@ type world struct {
 	passwords map[string]string            // that must stay in the containers of a stack
 	proven    map[string]string            // the inputs with which a stack was last seen healthy
 	specs     map[string][]string          // of the containers that a service was last seen with
-	messages  map[string]string            // shown with each plan ID
-	approved  string                       // the messages of all approved plans
 	zones     map[string]string            // the label of each node
 	groups    map[string]string            // the quorum group that each service was last seen in
 	data      data
+
+	reviews        map[string]*review // by plan ID
+	secondWriters  []secondWriter
+	stoppedHealthy map[string]bool // whether a stack was healthy when it was last stopped
+	revoked        exemption       // a known fault that this sequence does not tolerate
 
 	script   []string
 	label    string // what the current step is, without its arguments
@@ -89,8 +92,8 @@ func newWorld(c cluster, dir, header string, p pace) *world {
 		cluster: c, dir: dir, pace: p, script: []string{header}, repo: newBareRepo(filepath.Join(dir, "stacks.git")), moving: "1",
 		commits: map[string]repository{}, names: map[string][]string{}, grants: map[string]bool{},
 		variables: map[string]map[string]string{}, passwords: map[string]string{}, proven: map[string]string{},
-		specs: map[string][]string{}, messages: map[string]string{}, data: newData(), counts: map[string]int{},
-		zones: map[string]string{}, groups: map[string]string{}, checks: checkCounts{},
+		specs: map[string][]string{}, reviews: map[string]*review{}, data: newData(), counts: map[string]int{},
+		zones: map[string]string{}, groups: map[string]string{}, checks: checkCounts{}, stoppedHealthy: map[string]bool{},
 	}
 	w.nodes, w.local = parseHeader(header)
 	w.tree, w.git, w.previous = w.tree.clone(), w.tree.clone(), w.tree.clone()
@@ -357,7 +360,9 @@ func (w *world) settle() {
 	for _, p := range w.status.Problems {
 		w.logf("    %s %s: %s → %s", p.Kind, p.Subject, p.Text, p.Command)
 		w.checkSecrecy([]string{"status"}, p.Text)
-		w.noteMessage(p.Text + " " + p.Command)
+	}
+	for id, r := range w.requests() {
+		w.noteRequest(id, r)
 	}
 }
 
@@ -402,6 +407,25 @@ func (o observation) stack(name string) (st api.Stack) {
 		return o.status.Stacks[i]
 	}
 	return st
+}
+
+func (o observation) service(id string) (s api.Service) {
+	services := o.stack(stackOf(id)).Services
+	if i := slices.IndexFunc(services, func(s api.Service) bool { return s.ID == id }); i >= 0 {
+		return services[i]
+	}
+	return s
+}
+
+// count returns how many containers a service has. After a rollback across a rename, their
+// environment has the stack's former name.
+func (o observation) count(service string) (n int) {
+	for _, k := range o.running {
+		if k.service() == service || strings.HasPrefix(k.id, service+".") {
+			n++
+		}
+	}
+	return n
 }
 
 // of returns the containers of a stack or a service.

@@ -1,0 +1,87 @@
+package operations
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// startsContainers verifies that each service of a started stack runs all its replicas.
+func startsContainers(w *world, c *command) string {
+	st := w.stack(c.stack())
+	if st.Stopped != nil {
+		return "it is still stopped"
+	}
+	missing := ""
+	runs := func() bool {
+		for _, s := range w.stack(c.stack()).Services {
+			want := s.Replicas.Of
+			if !w.before.service(s.ID).Scaled {
+				want = max(want, 1)
+			}
+			if got := w.count(s.ID); got < want {
+				missing = fmt.Sprintf("%s runs %d of %d containers", s.ID, got, want)
+				return false
+			}
+		}
+		return true
+	}
+	if runs() {
+		w.applies("start")
+	} else if w.applies("start", w.skipInOutage(), w.skipUnlessPlaceable(),
+		skipIf(w.before.stack(c.stack()).Stopped == nil, "the stack was not stopped"),
+		skipIf(w.inCanary(st.Name), "a canary waits for its promotion"),
+		skipIf(!c.has("--wait") && !w.stoppedHealthy[st.Name], "the stack was unhealthy when it was stopped"),
+	) && !w.eventually(runs) {
+		w.fail("start", "%s was started, but %s", st.Name, missing)
+	}
+	return ""
+}
+
+// emptiesNodes verifies that the containers of drained nodes stop, and that they run elsewhere unless
+// the command warned that they would not.
+func emptiesNodes(w *world, c *command) (problem string) {
+	active := w.activeNodes()
+	for _, node := range w.nodes {
+		if c.has(node) {
+			problem += lists(w, "drain", true, "node", "inspect", node)
+		}
+	}
+	for _, k := range w.before.running {
+		if !c.has(k.node) {
+			continue
+		}
+		left := func() bool {
+			return !slices.ContainsFunc(w.of(k.service()), func(now container) bool { return now.node == k.node })
+		}
+		replaced := func() bool { return w.count(k.service()) >= min(w.before.count(k.service()), w.wanted(k.service())) }
+		nowhere := skipIf(len(active) == 0, "no node is active")
+		if left() {
+			w.applies("drain")
+		} else if w.applies("drain", nowhere, w.skipInOutage(), skipIf(w.lacksMember(k.group()), "another member of the quorum group is down")) &&
+			!w.eventually(left) {
+			w.fail("drain", "%s still runs on %s", k.replica(), k.node)
+		}
+		if replaced() {
+			w.applies("drain replacement")
+		} else if w.applies("drain replacement", nowhere, w.skipInOutage(), skipIf(c.warnsOfStop(k.service()), "the command warned that the replica stops"),
+			w.skipInOverlap()) && !w.eventually(replaced) {
+			w.fail("drain replacement", "%s has left %s, and does not run elsewhere", k.replica(), k.node)
+		}
+	}
+	return problem
+}
+
+// warnsOfStop reports whether a drain listed a service among those that cannot run on another node.
+func (c *command) warnsOfStop(service string) bool {
+	return slices.ContainsFunc(strings.Split(c.stderr, "warning:"), func(warning string) bool {
+		return strings.Contains(warning, "stops these replicas") && names(warning, service)
+	})
+}
+
+// lacksMember reports whether a quorum group has fewer containers than it should.
+func (w *world) lacksMember(group string) bool {
+	return group != "" && slices.ContainsFunc(sortedKeys(w.groups), func(service string) bool {
+		return w.groups[service] == group && w.count(service) < w.wanted(service)
+	})
+}
