@@ -43,6 +43,7 @@ func (s *step) resumeRollback() {
 	r.ID, r.Phase, r.Failed = r.ID+1, swarm.PhaseRollingBack, nil
 	r.Began, r.Touched, r.Turned, r.Over = s.now, s.now, s.now, time.Time{}
 	r.Why = "the update failed, and the rollback continued after " + r.FailedBy + " recovered"
+	r.FailedBy = "" // it failed the rollback, and may never have run the failed revision
 	s.load()
 	s.countDirty(func(sv *service) bool { return sv.back })
 	s.happened("rollout", nil, r.To.Revision.Short()+" continued rolling back to "+r.From.Revision.Short())
