@@ -20,17 +20,34 @@ func (s Snapshot) movedTagProblems() []Problem {
 		if content == nil || r.Removing {
 			continue
 		}
-		var moved []string
-		for _, service := range content.Services {
-			latest, known := s.Tag(service.Task.Image)
-			if known && service.ImageUpdate.Track != swarm.TrackDigest && service.Image.Manifest != "" && latest != service.Image.Manifest && !slices.Contains(moved, service.Task.Image) {
-				moved = append(moved, service.Task.Image)
-			}
-		}
-		if len(moved) > 0 {
+		if moved := s.movedTags(content); len(moved) > 0 && !s.newestImagesFailed(r) {
 			text := fmt.Sprintf("a newer image is available for %s", FirstFew(moved))
 			found = append(found, Problem{Code: codeImageOutdated, Stack: r.Name, Subject: string(r.Name), Text: text, Command: fmt.Sprintf("gitswarm restart %s --pull", r.Name)})
 		}
 	}
 	return found
+}
+
+func (s Snapshot) movedTags(content *swarm.Stack) (moved []string) {
+	for _, service := range content.Services {
+		latest, known := s.Tag(service.Task.Image)
+		differs := known && service.Image.Manifest != "" && latest != service.Image.Manifest
+		if differs && service.ImageUpdate.Track != swarm.TrackDigest && !slices.Contains(moved, service.Task.Image) {
+			moved = append(moved, service.Task.Image)
+		}
+	}
+	return moved
+}
+
+// newestImagesFailed reports whether the commit that runs was already rolled back with the images
+// that a pull would bring.
+func (s Snapshot) newestImagesFailed(r swarm.StackRecord) bool {
+	target := Target(r)
+	return slices.ContainsFunc(r.History, func(ended swarm.Ended) bool {
+		if ended.To.Revision != target.Revision || ended.To.Variables != target.Variables || !quarantined(r, ended.To) {
+			return false
+		}
+		content, known := s.ContentOf(ended.To)
+		return known && len(s.movedTags(content)) == 0
+	})
 }
