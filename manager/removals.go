@@ -33,7 +33,7 @@ func (r *renderer) guardRemovals(ctx context.Context, p *proposal) error {
 	}
 	d.Services = append(d.Services, shrunk...)
 	if len(d.Services) > 0 { // counting loads every stack, which most commits do not need
-		existing, err := r.countServices(ctx, view, source.ID)
+		existing, err := r.countServices(ctx, p)
 		if err != nil {
 			return err
 		}
@@ -164,9 +164,14 @@ func ownsVolumes(view *store.View, name swarm.StackName, stack *swarm.Stack) boo
 	return slices.ContainsFunc(view.VolumesOwnedBy(name), func(v swarm.KeptVolume) bool { return v.Orphan.IsZero() && v.Current() })
 }
 
-func (r *renderer) countServices(ctx context.Context, view *store.View, source swarm.SourceID) (n int, err error) {
-	for _, record := range view.Stacks() {
-		if record.Source != source || record.Removing {
+// countServices counts the deployed services of a proposal's source, including those that it adopts.
+func (r *renderer) countServices(ctx context.Context, p *proposal) (n int, err error) {
+	proposed := make(map[swarm.StackName]bool)
+	for _, c := range p.candidates {
+		proposed[c.found.Name] = true
+	}
+	for _, record := range p.view.Stacks() {
+		if record.Source != p.source.ID && !proposed[record.Name] || record.Removing {
 			continue
 		}
 		stack, err := r.content(ctx, record.Accepted.Content)
