@@ -20,13 +20,13 @@ import (
 
 var (
 	firstFlag     = flag.Uint64("first", 1, "the first seed")
-	seedsFlag     = flag.Uint64("seeds", 0, "how many seeds to run (default: a few)")
+	seedsFlag     = flag.Uint64("seeds", 0, "how many seeds to run (default: a few simulated ones)")
 	stepsFlag     = flag.Int("steps", 12, "operations in a sequence")
 	recoveryFlag  = flag.Bool("recovery", false, "lose and restore the site in every sequence of TestReal")
 	replicasFlag  = flag.Bool("replicas", false, "deploy replicated services and quorum groups in every sequence")
 	scriptFlag    = flag.String("script", "", "run the scripts that match this pattern instead of seeds")
 	shrinkFlag    = flag.Int("shrink", 80, "how many shorter scripts to try for each kind of failure")
-	jobsFlag      = flag.Int("jobs", 2, "sequences that run at once")
+	jobsFlag      = flag.Int("jobs", 3, "sequences that run at once")
 	binaryFlag    = flag.String("binary", "", "the gitswarm binary for TestReal (default: built from this module)")
 	verboseFlag   = flag.Bool("transcript", false, "print each step, its output and the state after it")
 	keepGoingFlag = flag.Bool("keep-going", false, "continue a sequence after a failed check")

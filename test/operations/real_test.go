@@ -26,7 +26,8 @@ import (
 	"github.com/gitswarm/gitswarm/internal/testutil/seaweed"
 )
 
-// TestReal runs sequences against real daemons and containers.
+// TestReal runs sequences against real daemons and containers. Without -seeds, it runs only the
+// scripts in testdata/real: what a seed generates depends on timing.
 func TestReal(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes about a minute")
@@ -68,7 +69,7 @@ func TestReal(t *testing.T) {
 			defer w.sites.bucket.proxy.Close()
 		}
 		play(w)
-	}, 2, true)
+	}, 0, true)
 }
 
 // realCluster has a daemon in the namespaces of each of its hosts.

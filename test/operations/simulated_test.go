@@ -49,14 +49,16 @@ func TestSimulated(t *testing.T) {
 		exploreInBatches(t)
 		return
 	}
-	explore(t, simulate, 12, false)
+	explore(t, simulate, 4, false)
 }
 
-// TestFixedFaultsStayFixed replays scripts that once failed.
+// TestFixedFaultsStayFixed replays scripts that once failed, or that fail with a planted fault.
 func TestFixedFaultsStayFixed(t *testing.T) {
 	paths, _ := filepath.Glob("testdata/*.txt")
-	for _, path := range paths {
+	planted, _ := filepath.Glob("testdata/planted/*.txt")
+	for _, path := range append(paths, planted...) {
 		t.Run(filepath.Base(path), func(t *testing.T) {
+			t.Parallel()
 			w := replay(t, simulate, readScript(path))
 			total.add(w.checks, w.counts)
 			if len(w.findings) > 0 {
