@@ -133,9 +133,12 @@ func (s *comparison) mayGo(st *replica, t, keeper *task, first bool) bool {
 		return true
 	case !t.healthy() && (t.unwelcome != "" || !first):
 		return true
-	case t.unwelcome == "":
-		return false
 	}
+	return t.unwelcome != "" && s.stranded(st, t, keeper)
+}
+
+// stranded reports whether a task's successor finds no node, and the replica is tied to the task's own.
+func (s *comparison) stranded(st *replica, t, keeper *task) bool {
 	def := st.service.want
 	for _, other := range []*swarm.Service{st.service.to, st.service.from} {
 		if other != nil && other.Spec == t.Spec {

@@ -120,6 +120,8 @@ func (s *changes) exchange(st *replica, g target, keeper *task) {
 			if s.mayGo(st, t, keeper, first) {
 				s.moveOff(t, keeper)
 			}
+		case t.unwelcome == drained && s.stranded(st, t, keeper): // a rollout does not hold up a drain
+			s.evict(t)
 		case s.useless(st, t), s.replaces(st, t, keeper, first), s.mover(st, g) != nil:
 			if t.Status.State.Running() {
 				s.touch()
