@@ -64,7 +64,7 @@ func newBox(dir, name, disk string, clockOffset time.Duration) (*box, error) {
 		seconds := strconv.Itoa(int(clockOffset.Seconds()))
 		b.first = exec.Command("unshare", append([]string{"--time", "--monotonic=" + seconds, "--boottime=" + seconds}, b.first.Args...)...)
 	}
-	b.first.Env = append(os.Environ(), boxEnv+"="+dir)
+	b.first.Env = append(environWithoutProxy(), boxEnv+"="+dir)
 	b.first.SysProcAttr = &syscall.SysProcAttr{
 		Cloneflags: syscall.CLONE_NEWNS | syscall.CLONE_NEWPID | syscall.CLONE_NEWNET | syscall.CLONE_NEWUTS,
 		Setpgid:    true, Pdeathsig: syscall.SIGKILL,
@@ -172,7 +172,7 @@ func (b *box) command(args ...string) *exec.Cmd {
 		enter = append([]string{fmt.Sprintf("--time=/proc/%d/ns/time_for_children", b.pid())}, enter...)
 	}
 	cmd := exec.Command("nsenter", append(enter, args...)...)
-	cmd.Env = append(os.Environ(), boxEnv+"="+filepath.Dir(b.mark))
+	cmd.Env = append(environWithoutProxy(), boxEnv+"="+filepath.Dir(b.mark))
 	cmd.SysProcAttr = ownGroup()
 	return cmd
 }
