@@ -32,7 +32,7 @@ func TestReal(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes about a minute")
 	}
-	privileges.Require(t, privileges.Containers)
+	privileges.Require(t, privileges.Containers, privileges.Programs("weed"))
 	lab.UseMemory()
 	l, err := lab.NewWithBinary(t.Context(), io.Discard, *binaryFlag)
 	if err != nil {
