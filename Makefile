@@ -7,6 +7,8 @@ export GOFLAGS += -trimpath
 # The binaries are stripped anyway, and compiling without debug information takes a sixth less time.
 export GOFLAGS += -gcflags=all=-dwarf=false
 export PATH := $(CURDIR)/bin/tools:$(PATH)
+# It would redirect the cd commands of the scripts.
+unexport CDPATH
 
 VERSION = $(shell scripts/version --go)
 LDFLAGS = -s -w -X main.version=$(VERSION)
@@ -395,7 +397,7 @@ test-operations-new: ## make test-operations with seeds that have never run
 	@seed=$$(date +%s)000; echo "first seed: $$seed"; $(MAKE) --no-print-directory test-operations SEED=$$seed SEEDS=1000 REAL=20
 
 .PHONY: test-admission
-test-admission: ## remove each check from admission in turn, and expect the simulated sequences to notice (a few minutes)
+test-admission: ## plant faults and remove admission checks in turn, and expect the operations test to notice
 	@scripts/mutate-admission
 
 .PHONY: test-differential
