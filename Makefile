@@ -44,7 +44,7 @@ SLOW := ./cmd/gitswarm ./daemon ./gitsync ./gitsync/compose ./internal/migrate/c
 # One test for each core promise: rollback, zero downtime, failover, HTTPS, volumes and secrets.
 CORE_E2E := StackGoesBackAsAWhole|StartFirstNeverHasFewer|AnotherManagerLeads|TasksOfADeadWorker|FirstRouteServesHTTPS|VolumesKeepTheirData|SecretReachesOnly
 # Slow tests whose subject other tests in CI also cover. test/arch checks that each guarantee keeps one.
-NIGHTLY_E2E := SoakNoElection|SoakKilledManagers|PreviewsLeaveNothing|BadClientsDoNot|RealFilesRun|RealApplicationLoses|PopularAppLayouts|ObservabilityExample|ClockExample|GRPCInterop|CrashesAreReported|UpgradeReplacesEveryDaemon|DisasterRecoveryCommands
+NIGHTLY_E2E := SoakNoElection|SoakKilledManagers|PreviewsLeaveNothing|BadClientsDoNot|RealFilesRun|RealApplicationLoses|PopularAppLayouts|ObservabilityExample|ClockExample|GRPCInterop|CrashesAreReported|UpgradeReplacesEveryDaemon|DisasterRecoveryCommands|InstallationCommandsWork|KeyValueStoreOnACluster|GuestbookExample|WebsiteExample|DaemonOfAnotherBuild
 # The packages in which goroutines share the most state.
 CONCURRENT := ./internal/util/h2 ./internal/supervisor ./internal/wire
 TAGS := browser,builds,clustered,data,docker,h2spec,packages,upgrades,vm,workflows
@@ -56,7 +56,7 @@ CI_e2e := test-e2e-rest test-kernel test-builder test-upgrade-short test-page-sh
 CI_model := test-sim test-operations-short test-differential test-chaos-short
 # On one machine, the stages that mostly wait run beside those that mostly compute. verify runs alone
 # because it rewrites files, and test because it needs every core.
-CI_WAITING := test-e2e-rest + test-kernel test-upgrade-short test-costs test-chaos-short demo
+CI_WAITING := test-e2e-rest + test-kernel test-upgrade-short test-costs test-chaos-short demo test-builder test-tools
 CI_COMPUTING := $(filter-out verify test $(CI_WAITING),$(CI_static) $(CI_unit) $(CI_e2e) $(CI_model))
 CI_all := verify test '$(CI_WAITING) + $(CI_COMPUTING)'
 NIGHTLY_static := vet cross
