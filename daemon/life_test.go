@@ -19,6 +19,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/security/identity"
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/manager/api"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -207,6 +208,7 @@ func manage(t *testing.T, d *daemon) (stop func()) {
 }
 
 func TestNoManagerGoesOnAloneWhileTheOthersStillAgree(t *testing.T) {
+	privileges.Require(t, privileges.Programs("runc"))
 	t.Parallel() // it waits for quorumPatience
 	first, now, cluster := beginner(t)
 	first.now = now

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/manager/api"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -47,6 +48,7 @@ func TestManagerWithRecordedRemovalLeavesWithoutForce(t *testing.T) {
 
 // No agent runs here, so the second manager never learns of its demotion.
 func TestManagerThatMissedItsRemovalAsksTheOthers(t *testing.T) {
+	privileges.Require(t, privileges.Programs("runc"))
 	t.Parallel()
 	ctx := t.Context()
 	eventually := func(what string, holds func() bool) {

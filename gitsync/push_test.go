@@ -11,6 +11,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/gitswarm/gitswarm/gitsync/signature"
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -59,6 +60,7 @@ func overHTTPAndSSH(t *testing.T, test func(*testing.T, pusher)) {
 func (p pusher) server(args ...string) string { return p.run(p.bare, "git", args...) }
 
 func TestGitVerifiesAPushedCommit(t *testing.T) {
+	privileges.Require(t, privileges.Programs("ssh-keygen"))
 	overHTTPAndSSH(t, func(t *testing.T, p pusher) {
 		if err := p.send(Push{Branch: "main", Commit: p.commit}); err != nil {
 			t.Fatal(err)
