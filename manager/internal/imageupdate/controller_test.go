@@ -20,6 +20,7 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/internal/security/seal"
 	"github.com/gitswarm/gitswarm/internal/site"
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/manager/forge"
 	"github.com/gitswarm/gitswarm/manager/forge/forgetest"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -252,6 +253,7 @@ func TestAPersonsCommitOnTheBranchIsKept(t *testing.T) {
 }
 
 func TestDirectCommitNeedsAVerifiedParentAndATrustedKey(t *testing.T) {
+	privileges.Require(t, privileges.Programs("ssh-keygen"))
 	h := newHarness(t)
 	h.deploy("shop", direct, "app:1.0")
 	expect := func(signers, problem, image string) {
@@ -288,6 +290,7 @@ func TestOverriddenImageIsAProblemAndBlocksNoOtherUpdate(t *testing.T) {
 }
 
 func TestOperatorsKeyReplacesTheDerivedOne(t *testing.T) {
+	privileges.Require(t, privileges.Programs("ssh-keygen"))
 	h := newHarness(t)
 	h.deploy("shop", direct, "app:1.0")
 	key := h.sh("ssh-keygen -qt ed25519 -N '' -f ../key && echo bot $(cat ../key.pub) >../signers && cat ../key")
