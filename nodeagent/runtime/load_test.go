@@ -23,6 +23,8 @@ func TestAHundredAtOnceAllStart(t *testing.T) {
 	began := time.Now()
 	var all sync.WaitGroup
 	ids := make([]swarm.TaskID, count)
+	// The agent starts eight at a time. Without that limit, the timeout of one start would have to cover all.
+	starting := make(chan struct{}, 8)
 	for i := range count {
 		c := named(t, fmt.Sprintf("web%d", i))
 		c.Spec = spec
@@ -32,6 +34,8 @@ func TestAHundredAtOnceAllStart(t *testing.T) {
 				t.Error(err)
 				return
 			}
+			starting <- struct{}{}
+			defer func() { <-starting }()
 			if _, err := r.Start(t.Context(), c.ID); err != nil {
 				t.Error(err)
 			}
