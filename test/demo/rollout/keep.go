@@ -12,6 +12,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/cgi"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
@@ -48,7 +49,25 @@ The web UI's link logs in one browser. To deploy v1, v2, v3 (broken) or v4, run 
   git clone %[3]s && cd hello
   sed -i 's/^TAG=.*/TAG=v2/' web/.env
   git commit -am 'Deploy v2' && git push
+%[4]s`
+
+const cliMessage = `
+To use the CLI, for example "gitswarm status", or "gitswarm ui" for another link:
+
+  alias gitswarm='%s%q --host unix://%s'
 `
+
+// cliHelp is empty in a VM, whose socket the host cannot reach.
+func (s *stage) cliHelp() string {
+	if *guestAddress != "" {
+		return ""
+	}
+	sudo := ""
+	if os.Getenv("SUDO_UID") != "" {
+		sudo = "sudo "
+	}
+	return fmt.Sprintf(cliMessage, sudo, s.Lab.Bin, s.Lab.Socket())
+}
 
 // keepRunning serves the web UI and the repository until ctx is done.
 func (s *stage) keepRunning(ctx context.Context) error {
@@ -57,7 +76,7 @@ func (s *stage) keepRunning(ctx context.Context) error {
 		return fmt.Errorf("serve the repository: %w", err)
 	}
 	defer stopGit()
-	err = s.serveUI(ctx, func(link string) { s.Say(keepMessage, link, s.port, repository) })
+	err = s.serveUI(ctx, func(link string) { s.Say(keepMessage, link, s.port, repository, s.cliHelp()) })
 	if errors.Is(context.Cause(ctx), narrator.ErrInterrupted) {
 		return nil
 	}
