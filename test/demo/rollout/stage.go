@@ -53,6 +53,11 @@ func (s *stage) prepare(ctx context.Context) (err error) {
 	if err := s.repo.Copy(example); err != nil {
 		return err
 	}
+	if *keep && *guestAddress == "" { // scripts/demo compiles no builder for a VM
+		if err := s.Lab.InstallBuilder(ctx); err != nil {
+			return err
+		}
+	}
 	return s.Start(ctx)
 }
 
