@@ -20,8 +20,6 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
 	"github.com/gitswarm/gitswarm/internal/testutil/narrator"
 )
@@ -78,26 +76,11 @@ func (s *stage) keepRunning(ctx context.Context) error {
 		return fmt.Errorf("serve the repository: %w", err)
 	}
 	defer stopGit()
-	go signalOnHangup()
 	err = s.serveUI(ctx, func(link string) { s.Say(keepMessage, link, s.port, repository, s.cliHelp()) })
 	if errors.Is(context.Cause(ctx), narrator.ErrInterrupted) {
 		return nil
 	}
 	return err
-}
-
-// signalOnHangup raises SIGHUP once the terminal is closed. The kernel signals only the session
-// leader, and if that is make, as with `ssh -t HOST make demo`, it does not forward the signal.
-func signalOnHangup() {
-	stdout := []unix.PollFd{{Fd: int32(unix.Stdout)}}
-	for {
-		if _, err := unix.Poll(stdout, -1); !errors.Is(err, unix.EINTR) {
-			break
-		}
-	}
-	if stdout[0].Revents&unix.POLLHUP != 0 {
-		_ = unix.Kill(os.Getpid(), unix.SIGHUP) // a process may always signal itself
-	}
 }
 
 // serveGit serves the repository over HTTP, because its directory belongs to root and may be in a
