@@ -71,14 +71,17 @@ func (t *term) startImports(ctx context.Context) {
 func (m *Controller) awaitImports(ctx context.Context) {
 	ctx, stop := m.Store.WhileLeader(ctx)
 	defer stop()
-	round := m.importRound.Add(1)
+	before := m.Store.View().Backups()
 	m.importAll(ctx)
-	if m.importRound.Load() != round { // see forgetMissing
+	after := m.Store.View()
+	dropped := func(b swarm.Backup) bool { _, err := findBackup(after, b.Volume, b.ID); return err != nil }
+	if slices.ContainsFunc(before, dropped) { // see forgetMissing
 		m.importAll(ctx)
 	}
 }
 
 func (m *Controller) importAll(ctx context.Context) {
+	m.importRound.Add(1)
 	var importing sync.WaitGroup
 	for _, node := range m.unimportedNodes() {
 		importing.Go(func() {
@@ -94,8 +97,8 @@ func (m *Controller) importAll(ctx context.Context) {
 // newer than the state from which the cluster was restored, and those of a node that has rejoined.
 // It also forgets the backups that the node no longer has.
 func (m *Controller) importFrom(ctx context.Context, node swarm.NodeID) error {
-	view := m.Store.View() // read first, so that a backup that is deleted meanwhile is not taken for new
-	round := m.importRound.Load()
+	round := m.importRound.Load() // before the view, which must not be older than the round
+	view := m.Store.View()        // before the files, so that a backup that is deleted meanwhile is not taken for new
 	stored, listed, err := m.readManifests(ctx, view, node)
 	if err != nil {
 		return fmt.Errorf("read backup manifests: %w", err)
