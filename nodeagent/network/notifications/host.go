@@ -174,21 +174,25 @@ func (e *changeFilter) ofTables(m mdnetlink.Message) bool {
 		e.pending = e.pending || cString(attributeOf(m, 4, first)) == e.own.Table
 		return false
 	}
-	ours := e.pending
+	program := cString(attributeOf(m, 4, unix.NFTA_GEN_PROC_NAME))
+	ours := e.pending && !isThisProgram(program)
 	e.pending = false
-	if thread := attributeOf(m, 4, unix.NFTA_GEN_PROC_PID); ours && len(thread) == 4 {
-		_, err := os.Stat(fmt.Sprintf("/proc/self/task/%d", binary.BigEndian.Uint32(thread)))
-		ours = err != nil // else this daemon did it
-	}
 	if ours {
 		e.by = strings.Map(func(r rune) rune { // programs choose their names
 			if r < ' ' || r > '~' {
 				return '?'
 			}
 			return r
-		}, cString(attributeOf(m, 4, unix.NFTA_GEN_PROC_NAME)))
+		}, program)
 	}
 	return ours
+}
+
+// isThisProgram compares names, because the kernel reports the thread ID of the initial PID
+// namespace, which a daemon in a container does not know.
+func isThisProgram(name string) bool {
+	own, err := os.ReadFile("/proc/self/comm")
+	return err == nil && string(own) == name+"\n"
 }
 
 func cString(b []byte) string { return strings.TrimRight(string(b), "\x00") }

@@ -86,6 +86,14 @@ func TestUnrelatedChangesAreFiltered(t *testing.T) {
 	}
 }
 
+func TestOwnChangesAreFilteredInAPIDNamespace(t *testing.T) {
+	privileges.Require(t, privileges.Containers)
+	test := exec.CommandContext(t.Context(), "unshare", "--pid", "--fork", "--mount-proc", os.Args[0], "-test.v", "-test.run=^TestUnrelatedChangesAreFiltered$")
+	if output, err := test.CombinedOutput(); err != nil || !bytes.Contains(output, []byte("--- PASS")) {
+		t.Errorf("%v\n%s", err, output)
+	}
+}
+
 // checkFilter runs several unrelated commands, whose notifications must be filtered out. It then
 // runs one relevant command, whose notification must pass the filter. The last unrelated command
 // must contain the word "marker".
