@@ -76,6 +76,10 @@ func TestWritesAreThrottledOnlyWhileOthersFlush(t *testing.T) {
 func TestThrottleCoversWritebackAndDirectWrites(t *testing.T) {
 	t.Parallel()
 	throttle, d := newTestThrottle(t)
+	// Only the root of a hierarchy has this file.
+	if _, err := os.Stat(filepath.Join(cgroupRoot, "blkio", "release_agent")); err != nil && !throttle.cgroup.unified {
+		t.Skip("cgroup v1 limits writeback only in the root cgroup, which a container cannot reach")
+	}
 	throttle.apply()
 	for _, mode := range []string{"oflag=direct of=direct", "of=buffered && sync -f ."} {
 		step := exec.Command("sh", "-ec", "read go; dd if=/dev/zero bs=64K count=32 "+mode)
