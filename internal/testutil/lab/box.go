@@ -89,6 +89,10 @@ func (b *box) pid() int { return b.first.Process.Pid }
 
 // close ends all that runs in the box.
 func (b *box) close() {
+	if run, err := os.Open(fmt.Sprintf("/proc/%d/root/run", b.pid())); err == nil { // stays readable after the box has ended
+		defer run.Close()
+		defer removeTrialCgroups(run)
+	}
 	_ = b.first.Process.Kill() // it may have ended by itself
 	ended := make(chan struct{})
 	go func() {
@@ -104,6 +108,21 @@ func (b *box) close() {
 		}
 	}
 	_ = os.Remove(b.mark)
+}
+
+// removeTrialCgroups cleans up after a daemon that was killed while it tested its OCI runtime. A real
+// host loses these cgroups together with their record in /run, but a box shares this machine's cgroups.
+func removeTrialCgroups(run *os.File) {
+	names, _ := run.Readdirnames(0)
+	for _, name := range names {
+		if !strings.HasPrefix(name, "gitswarm-try-") {
+			continue
+		}
+		groups, _ := filepath.Glob(filepath.Join(cgroupRoot, "*", name))
+		for _, group := range append(groups, filepath.Join(cgroupRoot, name)) {
+			removeTree(group)
+		}
+	}
 }
 
 // thawBelow lets frozen processes die that descend from one. An OCI runtime may have ended
