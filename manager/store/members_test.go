@@ -90,6 +90,7 @@ func TestALeaderHandsOverWithoutAPause(t *testing.T) {
 		if took := time.Since(began); took > 500*time.Millisecond || m.leader() != next {
 			t.Errorf("m%d leads, after %v", m.leader(), took)
 		}
+		synctest.Wait() // the other two are a quorum, so the write did not wait for the old leader
 		if leader, known := m.stores[old].Leader(); !known || leader.Node != nodeName(next) || !leader.Reachable {
 			t.Errorf("m%d sees %+v lead", old, leader)
 		}
