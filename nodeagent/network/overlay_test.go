@@ -206,7 +206,26 @@ func (t *cluster) home(task string) *lab { return t.hosts[t.where[swarm.TaskID(t
 func newShopCluster(t testing.TB, encrypted bool) *cluster {
 	m := newCluster(t, 4)
 	m.openShop(encrypted)
+	if encrypted {
+		m.eventually(m.missingHandshake)
+	}
 	return m
+}
+
+// missingHandshake names a tunnel that is not up yet. openShop waits only for those of the first host.
+func (t *cluster) missingHandshake() string {
+	for i, l := range t.hosts {
+		peers, err := l.network.kernel.farEnds(l.network.names.conduit(t.edition))
+		if err != nil {
+			return err.Error()
+		}
+		for _, peer := range peers {
+			if peer.Handshake.IsZero() {
+				return fmt.Sprintf("%s has no handshake with %s", nodeAt(i), peer.Endpoint)
+			}
+		}
+	}
+	return ""
 }
 
 // openShop starts the replicas of the shop.
