@@ -58,7 +58,7 @@ func WipeIfAsked() {
 	if list == "" {
 		return
 	}
-	signal.Ignore(os.Interrupt, syscall.SIGTERM)
+	signal.Ignore(os.Interrupt, syscall.SIGTERM, syscall.SIGPIPE) // the reader of stderr may have ended too
 	fmt.Fprintln(os.Stderr, "interrupted: cleaning up containers, networks, registry, repositories")
 	all := strings.Split(list, "\n")
 	var errs []error
