@@ -53,13 +53,13 @@ func TestColdStartWithExpiredCertsAndNewAddresses(t *testing.T) {
 	})
 	must(t, errors.Join(timeout, problem))
 	t.Logf("recovered %s after boot", time.Since(began).Round(100*time.Millisecond))
-	c.staysExactly(7)
 	var status string
 	c.until("the probes that went to old addresses are superseded", func() bool {
 		status = c.on(c.Hosts[0], 0, "status")
 		return strings.Contains(status, "1/1 stacks healthy")
 	})
 	expect(t, "the status", status, "3/3 managers", "5/5 nodes", "7/7")
+	c.staysExactly(7)
 }
 
 // formWithShortLivedCerts forms a cluster whose certificates expire after a minute and whose nodes
