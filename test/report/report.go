@@ -82,7 +82,7 @@ func (r *report) endTest(p *packageRun, e event) {
 	res := result{Outcome: e.Action, Package: e.Package, Test: e.Test, Seconds: e.Elapsed}
 	switch e.Action {
 	case failed:
-		p.failed = true
+		p.failed, res.Messages = true, firstMessages(output)
 	case skipped:
 		res.Reason = cmp.Or(lastMessage(output), "no reason given")
 	}
@@ -119,6 +119,18 @@ func (r *report) endPackage(p *packageRun, e event) {
 }
 
 func (r *report) print(lines []string) { fmt.Fprint(r.out, strings.Join(lines, "")) }
+
+// firstMessages returns the start of a failed test's first messages. They name the failure, whereas
+// the later ones are usually diagnostics, such as the logs of daemons.
+func firstMessages(output []string) (messages []string) {
+	const maxMessages, maxLength = 10, 300
+	for _, line := range output {
+		if len(messages) < maxMessages && logLine.MatchString(line) {
+			messages = append(messages, fmt.Sprintf("%.*s", maxLength, strings.TrimSpace(line)))
+		}
+	}
+	return messages
+}
 
 // lastMessage returns the first line of what a test logged last.
 func lastMessage(output []string) string {

@@ -42,6 +42,8 @@ func TestReportShowsEveryFailureAndTheReasonOfEverySkip(t *testing.T) {
 		"Skipped: no-such-program is not installed\n  "+sample+"mixed: TestLacksProgram\n  "+sample+"none: all tests\n",
 		"  "+sample+"mixed: TestFails/inner\n", "  "+sample+"crash", "  "+sample+"broken\n",
 		"\n1 passed, 4 failed, 2 skipped\n")
+	_, summary, _ := strings.Cut(output, "\nFailed:\n")
+	contains(t, summary, "got 1, want 2")
 	if strings.Contains(output, "noise") {
 		t.Errorf("tests that did not fail have output:\n%s", output)
 	}

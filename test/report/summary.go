@@ -22,7 +22,8 @@ const (
 // A result is the outcome of a test, or of a whole package if Test is empty.
 type result struct {
 	Outcome, Package string
-	Test, Reason     string `json:",omitempty"`
+	Test, Reason     string   `json:",omitempty"`
+	Messages         []string `json:",omitempty"` // of a failed test
 	Seconds          float64
 }
 
@@ -68,6 +69,9 @@ func printSummary(out io.Writer, results []result) {
 	}
 	for _, r := range byOutcome[failed] {
 		fmt.Fprintf(out, "  %s\n", strings.TrimSuffix(r.Package+": "+r.Test, ": "))
+		for _, message := range r.Messages {
+			fmt.Fprintf(out, "    %s\n", message)
+		}
 	}
 	fmt.Fprintf(out, "\n%d passed, %d failed, %d skipped\n", len(byOutcome[passed]), len(byOutcome[failed]), len(byOutcome[skipped]))
 }
