@@ -46,7 +46,8 @@ func TestVolumeMoveKeepsEveryRow(t *testing.T) {
 	a.expectEveryRow(a.stopLoad(t))
 }
 
-// interruptMove starts a move and kills the receiving daemon once the transfer has begun.
+// interruptMove starts a move and kills the receiving daemon once the transfer has begun. It returns
+// when that node is back.
 func (a *application) interruptMove(from, to *lab.Host) {
 	a.t.Helper()
 	type result struct {
@@ -59,7 +60,13 @@ func (a *application) interruptMove(from, to *lab.Host) {
 		ended <- result{output, exit}
 	}()
 	partial := volumePath(to, ".standby/guestbook%2Fdata")
-	a.until("the transfer has started", func() bool { return globExists(partial) })
+	// The receiver first pulls the database's image, so this may take as long as a deployment.
+	must(a.t, lab.Poll(a.t.Context(), 4*time.Minute, "the transfer has started", func() bool {
+		return globExists(partial) || len(ended) > 0
+	}))
+	if len(ended) > 0 {
+		a.t.Fatalf("the move ended before it was interrupted:\n%s", (<-ended).output)
+	}
 	to.Kill()
 	end := <-ended
 	if end.exit != 1 {
@@ -68,6 +75,8 @@ func (a *application) interruptMove(from, to *lab.Host) {
 	expect(a.t, "output of the interrupted move", end.output, "was not moved", " on "+from.Name)
 
 	must(a.t, to.StartDaemon(a.t.Context()))
+	a.until(to.Name+" has reconnected", func() bool { return a.connected(to) })
+	a.waitNodeState(to, "ready")
 	a.until("the partial copy is removed", func() bool {
 		return !globExists(partial) && !globExists(volumePath(to, "guestbook/data"))
 	})
