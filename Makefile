@@ -83,8 +83,8 @@ demo: ## a rolling update and a rollback, with real containers (KEEP=1 keeps it 
 	@KEEP=$(KEEP) VM=$(VM) scripts/demo
 
 .PHONY: test
-test: compile-tests ## unit tests and the core end-to-end tests; it lists those that this host cannot run
-	@scripts/stages 'test-unit + test-e2e-core'
+test: compile-tests lab-binaries ## unit tests and the core end-to-end tests; it lists those that this host cannot run
+	@GITSWARM_LAB_BIN='$(CURDIR)/bin/lab' scripts/stages 'test-unit + test-e2e-core'
 
 .PHONY: test-short
 test-short: ## only the fast unit tests
@@ -117,7 +117,7 @@ verify: ## format, tidy and regenerate; fails if that changes anything
 .PHONY: ci
 ci: check-host ## what every change must pass (needs root; GROUP=static|unit|e2e|model, FAILED=1)
 	@$(if $(filter static,$(GROUP)),,$(MAKE) --no-print-directory setup-ci)
-	@GITSWARM_LAB_BIN=$(CURDIR)/bin/lab $(STAGES) $(CI_$(GROUP)) || $(RERUN)
+	@GITSWARM_LAB_BIN='$(CURDIR)/bin/lab' $(STAGES) $(CI_$(GROUP)) || $(RERUN)
 
 .PHONY: nightly
 nightly: check-host setup-data ## everything that make ci leaves out (needs root; hours; GROUP, FAILED=1)
@@ -138,12 +138,15 @@ setup-data: setup ## install SeaweedFS, MinIO and restic from conda-forge, and o
 	@scripts/setup --data
 	@scripts/conda-tools weed=seaweedfs 'restic=restic>=0.17' minio=minio-server mc=minio-client
 
-# The stages share these binaries instead of linking their own.
 .PHONY: setup-ci
-setup-ci: setup-data
+setup-ci: setup-data lab-binaries
+	@go -C builder build -ldflags '-s -w' -o ../bin/lab/ ./cmd/gitswarm-builder
+
+# Tests share these binaries instead of linking their own.
+.PHONY: lab-binaries
+lab-binaries:
 	@scripts/compile ./cmd/... ./examples/app
-	@set -o pipefail; { go build -ldflags '-s -w' -o bin/lab/ ./examples/app && \
-		go -C builder build -ldflags '-s -w' -o ../bin/lab/ ./cmd/gitswarm-builder; } | scripts/build bin/lab
+	@set -o pipefail; go build -ldflags '-s -w' -o bin/lab/ ./examples/app | scripts/build bin/lab
 
 .PHONY: check-host
 check-host:

@@ -16,28 +16,19 @@ import (
 	"github.com/gitswarm/gitswarm/internal/cli"
 )
 
-// buildBinaries builds the binaries with scripts/build and returns the path of gitswarm.
+// buildBinaries builds the binaries with scripts/build, or copies those that make has built with it.
+// It returns the path of gitswarm.
 func buildBinaries(t testing.TB) string {
 	t.Helper()
 	dir := t.TempDir()
-	if text, err := exec.Command("../../scripts/build", dir).CombinedOutput(); err != nil {
+	build := exec.Command("../../scripts/build", dir)
+	if prebuilt := os.Getenv("GITSWARM_LAB_BIN"); prebuilt != "" {
+		build = exec.Command("cp", filepath.Join(prebuilt, "gitswarm"), filepath.Join(prebuilt, "gitswarm-client"), dir)
+	}
+	if text, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build: %v\n%s", err, text)
 	}
 	return filepath.Join(dir, "gitswarm")
-}
-
-// buildClient builds gitswarm-client. The gitswarm next to it is the test binary, which saves
-// linking another one.
-func buildClient(t *testing.T) string {
-	t.Helper()
-	dir := t.TempDir()
-	if text, err := exec.Command("go", "build", "-trimpath", "-ldflags=-s -w", "-o", dir, "../gitswarm-client").CombinedOutput(); err != nil {
-		t.Fatalf("build: %v\n%s", err, text)
-	}
-	self, err := os.Executable()
-	must(t, err)
-	must(t, os.Symlink(self, filepath.Join(dir, "gitswarm")))
-	return filepath.Join(dir, "gitswarm-client")
 }
 
 // commandWithoutDaemon returns a command whose GITSWARM_HOST has no daemon listening.
@@ -50,7 +41,7 @@ func commandWithoutDaemon(program string, args ...string) *exec.Cmd {
 
 func TestClientRunsEveryCommandWithoutDaemonCode(t *testing.T) {
 	t.Parallel()
-	client := buildClient(t)
+	client := buildBinaries(t) + "-client"
 	cmd := commandWithoutDaemon(client, "version")
 	cmd.Env = append(cmd.Env, "GODEBUG=inittrace=1")
 	trace, err := cmd.CombinedOutput()
