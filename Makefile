@@ -54,12 +54,14 @@ CI_static := verify lint-scripts docs test-cross lint
 CI_unit := test test-tools race-short
 CI_e2e := test-e2e-rest test-kernel test-builder test-upgrade-short test-page-short test-costs demo
 CI_model := test-sim test-operations-short test-differential test-chaos-short
-# On one machine, the stages with real daemons run last, apart from those that keep the cores busy: a
-# starved daemon misses heartbeats, and its containers time out. verify runs alone because it rewrites
-# files, and test because it needs every core.
-CI_DAEMONS := test-e2e-rest + test-costs test-chaos-short demo test-upgrade-short test-operations-short
-CI_OTHERS := $(filter-out verify test test-kernel test-page-short $(CI_DAEMONS),$(CI_static) $(CI_unit) $(CI_e2e) $(CI_model))
-CI_all := verify test 'test-kernel + test-page-short + $(CI_OTHERS)' '$(CI_DAEMONS)'
+# On one machine, stages with real daemons must not share the cores with much else: a starved daemon
+# misses heartbeats, and its containers time out. verify runs alone because it rewrites files, and
+# test and test-e2e-rest because they need every core.
+CI_ALONE := verify test test-e2e-rest
+CI_DAEMONS := test-costs test-operations-short + test-upgrade-short test-chaos-short demo
+CI_LONG := test-kernel + test-page-short
+CI_SHORT := $(filter-out $(CI_ALONE) $(CI_DAEMONS) $(CI_LONG),$(CI_static) $(CI_unit) $(CI_e2e) $(CI_model))
+CI_all := $(CI_ALONE) '$(CI_DAEMONS)' '$(CI_LONG) + $(CI_SHORT)'
 NIGHTLY_static := vet cross
 NIGHTLY_unit := race test-sops test-traefik test-h2spec
 NIGHTLY_e2e := test-e2e-slow test-demos test-hosts test-page test-docker test-import test-upgrade test-packages test-shares test-data \
