@@ -11,6 +11,7 @@ import (
 	"github.com/gitswarm/gitswarm/manager/internal/imageupdate"
 	"github.com/gitswarm/gitswarm/manager/internal/standby"
 	"github.com/gitswarm/gitswarm/manager/internal/traffic"
+	"github.com/gitswarm/gitswarm/manager/internal/volumeops"
 	"github.com/gitswarm/gitswarm/manager/volumebackup"
 	"github.com/gitswarm/gitswarm/manager/volumes"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -21,7 +22,7 @@ import (
 
 // agents is what the manager needs from nodes beyond Agents.
 type agents struct {
-	volumes volumeAgents
+	volumes volumeops.VolumeAgents
 	sync    volumes.Syncer
 	standby standby.Agents
 	builds  builds.Agents
@@ -34,7 +35,7 @@ func adaptAgents(nodes Agents) (a agents) {
 	if d, ok := nodes.(*dispatcher.Dispatcher); ok {
 		return agents{d, d, d, d, d, d, d} // without keys, so that the compiler checks every field
 	}
-	a.volumes, _ = nodes.(volumeAgents)
+	a.volumes, _ = nodes.(volumeops.VolumeAgents)
 	a.sync, _ = nodes.(volumes.Syncer)
 	a.standby, _ = nodes.(standby.Agents)
 	a.builds, _ = nodes.(builds.Agents)

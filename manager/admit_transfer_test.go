@@ -96,7 +96,7 @@ func TestAVolumeIsHandedToAnotherStackAndBack(t *testing.T) {
 
 	s.pushApproved(map[string]string{"shop/compose.yaml": "", "db/compose.yaml": volumeCalled("main", "shop/pg") + "# again\n"})
 	s.runsOnTheData("db/main")
-	if expiry := s.manager.volumeExpiry(t.Context(), s.config.Store.View(), time.Now().Add(2*swarm.VolumeKept)); len(expiry.Delete) > 0 {
+	if expiry := s.manager.volumes.Expiry(t.Context(), s.config.Store.View(), time.Now().Add(2*swarm.VolumeKept)); len(expiry.Delete) > 0 {
 		t.Errorf("%+v expires with its former stack", expiry.Delete)
 	}
 	s.push(map[string]string{"shop/compose.yaml": volumeCalled("pg", "")})

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/manager/cluster"
-	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -25,7 +24,7 @@ const cleanupInterval = time.Hour
 // Blobs are not included, because each manager collects its own; see KeepBlobs.
 func (l *leader) cleanUp(ctx context.Context) error {
 	view := l.store.View()
-	if err := l.expireVolumes(ctx, view); err != nil {
+	if err := l.volumes.Expire(ctx, view); err != nil {
 		return fmt.Errorf("drop expired volumes: %w", err)
 	}
 	for _, keyspace := range view.Keyspaces() {
@@ -51,27 +50,6 @@ func (l *leader) cleanUp(ctx context.Context) error {
 	}
 	_, err := l.config.Secrets.RefreshSecrets(ctx, "")
 	return err
-}
-
-// expireVolumes deletes the volumes whose retention period has ended, unless something refers to them.
-func (s *clusterState) expireVolumes(ctx context.Context, view *store.View) error {
-	expiry := s.volumeExpiry(ctx, view, s.store.Now())
-	if len(expiry.Keep) > 0 && s.store.Speaks(swarm.OwnershipLevel) {
-		if err := s.propose(ctx, store.Command{KeepVolumes: expiry.Keep}); err != nil {
-			return err
-		}
-	}
-	if len(expiry.Delete) > 0 {
-		if err := s.propose(ctx, store.Command{DropVolumes: expiry.Delete}); err != nil {
-			return err
-		}
-	}
-	return s.forgetOnRemovedNodes(ctx, "")
-}
-
-func (s *clusterState) volumeExpiry(ctx context.Context, view *store.View, now time.Time) ownership.Expiry {
-	node := func(id swarm.NodeID) swarm.Node { node, _ := view.Node(id); return node }
-	return s.references(ctx, view).Expire(view.Volumes(), view.Restores(), node, now)
 }
 
 // liveBlobs returns the digest of every blob that a source, a retained revision or a task refers

@@ -24,7 +24,9 @@ func TestARolloutHasItsTimeAnewWhenTheClockIsPutForward(t *testing.T) {
 		})
 		must(t, err)
 		defer state.Close()
-		m := &leader{clusterState: &clusterState{store: state, config: Config{Node: "m1"}, log: slog.New(slog.DiscardHandler)}}
+		cluster, err := newClusterState(Config{Node: "m1", Store: state, Log: slog.New(slog.DiscardHandler)})
+		must(t, err)
+		m := &leader{clusterState: cluster}
 		head := swarm.Rendered{Revision: "main@sha1:1", Content: "sha256:1"}
 		must(t, m.propose(t.Context(), store.Command{AcceptStacks: &store.AcceptStacks{Stacks: []store.AcceptStack{{Name: "shop", Head: head}}}}))
 		record, _ := state.View().Stack("shop")

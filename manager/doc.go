@@ -10,6 +10,7 @@
 //
 //   - store: the cluster state, replicated with Raft
 //   - blobs: encrypted, content-addressed storage
+//   - internal/state: the cache of rendered stacks, shared locks and views of stacks
 //   - peers: calls between managers
 //   - backup, restore: backup and restore of a whole cluster
 //
@@ -35,6 +36,7 @@
 //
 // # Volumes
 //
+//   - internal/volumeops: the commands that create, move, adopt, fail over and remove volumes
 //   - volumes: migration between nodes
 //   - volumebackup: scheduled backups, retention and restore
 //

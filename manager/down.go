@@ -148,7 +148,7 @@ func (m *Manager) deleteVolumes(ctx context.Context, volumes []swarm.KeptVolume,
 			}
 		}
 		if volume.Dropped.IsZero() {
-			if err := m.removeVolume(ctx, volume.ID, volume.Node, purge, by); err != nil {
+			if err := m.volumes.Remove(ctx, volume.ID, volume.Node, purge, by); err != nil {
 				return err
 			}
 		}

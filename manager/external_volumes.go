@@ -2,72 +2,15 @@ package manager
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
-	"github.com/gitswarm/gitswarm/gitsync/compose"
+	"github.com/gitswarm/gitswarm/manager/internal/volumeops"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
-
-// CreateVolume creates a volume that stacks can reference as external. If driver options are given,
-// they describe the storage to use, such as a network share. Otherwise the volume is created on the
-// given node, or by default on the least loaded node.
-func (m *Manager) CreateVolume(ctx context.Context, name string, node swarm.NodeID, opts map[string]string, by string) (swarm.KeptVolume, error) {
-	volume, err := m.newVolume(name, node, opts)
-	if err == nil {
-		err = m.propose(ctx, store.Command{By: by, PutVolume: &volume})
-	}
-	if err != nil {
-		return volume, fmt.Errorf("create volume %s: %w", name, err)
-	}
-	return volume, nil
-}
-
-func (s *clusterState) newVolume(name string, node swarm.NodeID, opts map[string]string) (swarm.KeptVolume, error) {
-	name, err := compose.ExternalVolume(name)
-	if err != nil {
-		return swarm.KeptVolume{}, err
-	}
-	view := s.store.View()
-	volume := swarm.KeptVolume{ID: swarm.NewExternalVolumeID(name), Asked: true, Created: s.store.Now()}
-	for _, existing := range view.VolumesOf(swarm.ServiceID(volume.ID).Stack()) {
-		if existing.ID == volume.ID {
-			return volume, errors.New("volume already exists; see `gitswarm volume ls`")
-		}
-	}
-	if len(opts) > 0 {
-		if node != "" {
-			return volume, errors.New("a volume with driver_opts is not tied to a node; omit --node")
-		}
-		mount, err := compose.ReadDriverOpts(opts)
-		volume.Mount = &mount
-		return volume, err
-	}
-	if node == "" {
-		node = s.leastLoadedNode(view)
-	}
-	found, known := view.Node(node)
-	if !known || !placement.TakesTasks(found) {
-		return volume, errors.New("no node is available for the volume; run `gitswarm node ls` to see which nodes accept replicas")
-	}
-	volume.Node = node
-	return volume, nil
-}
-
-// leastLoadedNode returns the schedulable node with the fewest tasks.
-func (s *clusterState) leastLoadedNode(view *store.View) (best swarm.NodeID) {
-	load := s.placer.Load()
-	for _, node := range view.Nodes() {
-		if placement.TakesTasks(node) && (best == "" || load[node.ID] < load[best]) {
-			best = node.ID
-		}
-	}
-	return best
-}
 
 // resolveExternalVolumes finds the actual volume for each volume that the stack declares as
 // external. It looks first among the volumes that operators created, then among those of other
@@ -82,7 +25,7 @@ func (r *renderer) resolveExternalVolumes(ctx context.Context, view *store.View,
 		if !volume.External {
 			continue
 		}
-		external, found := operatorVolume(view, swarm.NewExternalVolumeID(volume.Name))
+		external, found := volumeops.OperatorVolume(view, swarm.NewExternalVolumeID(volume.Name))
 		warning := fmt.Sprintf("external volume %[1]s does not exist, so the stack gets its own; to share it with other stacks, run `gitswarm volume create %[1]s` before the first start", volume.Name)
 		if !found {
 			owned, others, err := r.ownedVolume(ctx, view, c, volume.Name)
@@ -119,16 +62,6 @@ func (r *renderer) resolveExternalVolumes(ctx context.Context, view *store.View,
 			})
 		}
 	}
-}
-
-// operatorVolume looks up a volume that was created with CreateVolume.
-func operatorVolume(view *store.View, id swarm.VolumeID) (swarm.KeptVolume, bool) {
-	for _, volume := range view.VolumesOf(swarm.ServiceID(id).Stack()) {
-		if volume.ID == id && volume.Asked && volume.Dropped.IsZero() && !volume.Moved() {
-			return volume, true
-		}
-	}
-	return swarm.KeptVolume{}, false
 }
 
 // resolveMounts makes every mount of the named external volume refer to the resolved volume.

@@ -111,13 +111,13 @@ type Manager struct {
 	*shared
 	*nodes
 	*repositories
+	volumeCommands
 	siteControl
 	watches *sources.Watches
 	pusher  *imagepush.Pusher
 
 	upgrading  chan struct{} // of capacity 1: whoever upgrades nodes holds it
 	predicting chan struct{} // of capacity 1: PlanOutage holds it, which bounds the memory and CPU of simulations
-	moveClock  moveClock
 }
 
 // builtin are the rules that every manager judges by. They are compiled once in
@@ -144,7 +144,7 @@ func New(config Config) (*Manager, error) {
 	repositories, watches := sources.New(watched)
 	m := &Manager{
 		renderer: &renderer{clusterState: state, rules: rules, loader: compose.Loader{Limits: config.Limits}},
-		shared:   cluster.New(config.Store), nodes: members.NewNodes(config.Store),
+		shared:   cluster.New(config.Store), nodes: members.NewNodes(config.Store), volumeCommands: state.volumes,
 		repositories: repositories, watches: watches, upgrading: make(chan struct{}, 1), predicting: make(chan struct{}, 1),
 	}
 	config.Store.SetAdmission(m.admit)

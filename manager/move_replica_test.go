@@ -60,7 +60,7 @@ func serving(v *store.View) map[string]swarm.Task {
 
 func (s *site) joinWithDisk(id swarm.NodeID) {
 	s.join(id)
-	s.until("the node has reported its level", func(v *store.View) bool { return s.manager.canSync(v, id) })
+	s.until("the node has reported its level", func(v *store.View) bool { return s.manager.volumes.CanSync(v, id) })
 }
 
 func TestOneSlotLeavesASharedCopyWhileTheOthersRun(t *testing.T) {
@@ -107,7 +107,7 @@ func TestDrainLeavesAMemberThatWouldJoinAnother(t *testing.T) {
 				t.Fatalf("the members start on %v", count)
 			}
 			moves, stops := s.manager.PlanDrainMoves(t.Context(), "w2", nil, s.manager.MustStop(t.Context(), "w2"))
-			if len(moves) > 0 || len(stops) != 1 || !strings.Contains(stops[0], errGathers.Error()) {
+			if len(moves) > 0 || len(stops) != 1 || !strings.Contains(stops[0], "has one of its peers") {
 				t.Errorf("moves = %q, stops = %q; want the member to stay", moves, stops)
 			}
 			s.drain("w2")

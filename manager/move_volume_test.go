@@ -123,7 +123,9 @@ func TestFailedMoveRestartsServiceOnSourceNode(t *testing.T) {
 		if len(volumes) != 2 || volumes[0].Move.Problem == "" || volumes[1].Dropped.IsZero() {
 			t.Errorf("volumes = %+v, want the source kept and the destination dropped", volumes)
 		}
-		s.refuses(checkNameFree(s.config.Store.View(), "shop/store", "spare"), errtext.StaleCopy)
+		s.set("spare", "", func(n *swarm.Node) { n.State = swarm.NodeReady })
+		_, err = s.manager.MoveVolume(t.Context(), "shop/store", "", "spare", "ana")
+		s.refuses(err, errtext.StaleCopy)
 		s.propose(store.Command{DropVolumes: volumes[1:]}) // as if the node had deleted it
 	}
 }
@@ -136,11 +138,11 @@ func TestOldCopyIsReusedIfDestinationIsLost(t *testing.T) {
 	s.waitForReplicaOn("spare")
 
 	tomorrow := time.Now().Add(25 * time.Hour)
-	if old := s.manager.volumeExpiry(t.Context(), s.config.Store.View(), tomorrow).Delete; len(old) != 1 || old[0].Node != "n1" {
+	if old := s.manager.volumes.Expiry(t.Context(), s.config.Store.View(), tomorrow).Delete; len(old) != 1 || old[0].Node != "n1" {
 		t.Errorf("expired a day after the move: %+v, want the copy on n1", old)
 	}
 	s.set("spare", "", func(n *swarm.Node) { n.State = swarm.NodeDown })
-	if old := s.manager.volumeExpiry(t.Context(), s.config.Store.View(), tomorrow).Delete; len(old) != 0 {
+	if old := s.manager.volumes.Expiry(t.Context(), s.config.Store.View(), tomorrow).Delete; len(old) != 0 {
 		t.Errorf("expired %+v, but it is the only copy left", old)
 	}
 
@@ -195,7 +197,7 @@ func TestExpiredCopyOnRemovedNodeIsForgotten(t *testing.T) {
 	s.propose(store.Command{RemoveNode: new(swarm.NodeID("n1"))})
 	s.propose(store.Command{DropVolumes: []swarm.KeptVolume{{ID: "shop/store", Node: "n1"}}})
 
-	must(t, s.manager.expireVolumes(t.Context(), s.config.Store.View()))
+	must(t, s.manager.volumes.Expire(t.Context(), s.config.Store.View()))
 	if copies := s.config.Store.View().CopiesOf("shop/store"); len(copies) != 1 || copies[0].Node != "spare" {
 		t.Errorf("copies = %+v, want only the one on spare", copies)
 	}

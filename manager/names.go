@@ -10,6 +10,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/util/codec"
 	"github.com/gitswarm/gitswarm/manager/claims"
+	"github.com/gitswarm/gitswarm/manager/internal/volumeops"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -63,7 +64,7 @@ func (r *renderer) checkNames(view *store.View, c *candidate) {
 			_, exists := view.Network(swarm.NetworkID(name))
 			return exists
 		}
-		_, exists := operatorVolume(view, swarm.NewExternalVolumeID(name))
+		_, exists := volumeops.OperatorVolume(view, swarm.NewExternalVolumeID(name))
 		return exists
 	}
 	var found []swarm.Finding
@@ -101,17 +102,6 @@ func withoutNames(stack swarm.Stack) swarm.Stack {
 		stack.Volumes[i].KnownAs = ""
 	}
 	return stack
-}
-
-// acceptedStacks returns the accepted content of every stack, skipping any that cannot be read.
-func (s *clusterState) acceptedStacks(view *store.View) (stacks []*swarm.Stack) {
-	for _, record := range view.Stacks() {
-		stack, err := s.content(context.Background(), record.Accepted.Content)
-		if err == nil && stack != nil && !record.Removing {
-			stacks = append(stacks, stack)
-		}
-	}
-	return stacks
 }
 
 // ownedVolume looks up the volume that another stack declares under the given name, and returns it

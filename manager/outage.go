@@ -101,15 +101,15 @@ func (m *Manager) newSimulation() (*simulation, error) {
 		return nil, err
 	}
 	// The config leaves out everything that reaches beyond the state, such as agents and backups.
-	state, err := newClusterState(Config{
+	forked, err := newClusterState(Config{
 		Node: m.config.Node, Store: fork.Store, Blobs: m.blobs, Pool: m.config.Pool, APIListen: m.config.APIListen, Log: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
 		return nil, err
 	}
-	state.contents = m.contents
+	forked.state.ShareContents(m.state)
 	return &simulation{
-		advancer: newAdvancer(&renderer{clusterState: state, rules: m.rules}),
+		advancer: newAdvancer(&renderer{clusterState: forked, rules: m.rules}),
 		fork:     fork, changes: fork.Store.Subscribe(), changed: make(map[swarm.StackName]bool),
 		unplayed: make(map[swarm.StackName]bool),
 	}, nil
@@ -119,7 +119,7 @@ func (m *Manager) newSimulation() (*simulation, error) {
 // because a failover waits for the lost node's lease.
 func (s *simulation) run(ctx context.Context) error {
 	began := s.store.Now()
-	failovers := standby.NewSimulation(s.standbyConfig(), began.Add(swarm.LeaseDuration))
+	failovers := standby.NewSimulation(s.volumes.StandbyConfig(), began.Add(swarm.LeaseDuration))
 	for elapsed := time.Duration(0); elapsed < outageHorizon; elapsed += swarm.LeaseDuration {
 		if err := s.runUntil(ctx, began.Add(elapsed)); err != nil {
 			return err

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/gitswarm/gitswarm/manager/internal/staging"
+	"github.com/gitswarm/gitswarm/manager/internal/volumeops"
 	"github.com/gitswarm/gitswarm/manager/runs"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -28,12 +29,12 @@ func (m *Manager) PlaceRestore(ctx context.Context, r swarm.Restore, service swa
 
 // PullImage pulls a service's image on a node. A backup target may stand in for the registry.
 func (m *Manager) PullImage(ctx context.Context, node swarm.NodeID, service swarm.Service) error {
-	err := m.pullImage(ctx, node, service)
-	if errors.Is(err, errNoMoves) {
+	err := m.volumes.PullImage(ctx, node, service)
+	if errors.Is(err, volumeops.ErrNoMoves) {
 		return nil // the node pulls the image when it starts a task
 	}
 	if err != nil && m.images.RestorePulled(ctx, node, service.Task.Image, service.Task.Manifest) == nil {
-		return m.pullImage(ctx, node, service)
+		return m.volumes.PullImage(ctx, node, service)
 	}
 	return err
 }

@@ -84,7 +84,7 @@ func siteWithDisks(t *testing.T, policy string) (*site, *fakeDisks) {
 	s.image("1")
 	s.pushPolicy(policy)
 	s.join("w2", "w3")
-	s.until("the nodes have reported their level", func(v *store.View) bool { return s.manager.canSync(v, "n1", "w2", "w3") })
+	s.until("the nodes have reported their level", func(v *store.View) bool { return s.manager.volumes.CanSync(v, "n1", "w2", "w3") })
 	d.await("the volumes exist", func() bool { return len(d.volumes) == 2 })
 	if policy != "" {
 		s.standbyOn("w2")

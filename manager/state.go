@@ -2,29 +2,24 @@ package manager
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
-	"github.com/gitswarm/gitswarm/internal/util/codec"
+	"github.com/gitswarm/gitswarm/internal/kv"
 	"github.com/gitswarm/gitswarm/manager/blobs"
 	"github.com/gitswarm/gitswarm/manager/internal/builds"
 	"github.com/gitswarm/gitswarm/manager/internal/clusterimages"
-	"github.com/gitswarm/gitswarm/manager/internal/standby"
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
+	"github.com/gitswarm/gitswarm/manager/internal/state"
+	"github.com/gitswarm/gitswarm/manager/internal/volumeops"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/registry"
 	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/reconciler"
 	"github.com/gitswarm/gitswarm/swarm"
 )
-
-// contentCacheSize is the number of decoded stack definitions to cache. It is enough for the
-// accepted and the last healthy revision of 2,000 stacks, which is more than one scheduling pass
-// reads.
-const contentCacheSize = 4000
 
 // clusterState gives the parts of a manager shared access to the cluster: the Raft store, blobs,
 // registries and the state derived from them.
@@ -35,16 +30,12 @@ type clusterState struct {
 	blobs    *blobs.Blobs
 	registry *registry.Client
 	images   *clusterimages.Controller
-	contents *lru.Cache[swarm.Digest, *swarm.Stack]
+	state    *state.Cluster // not embedded, because Manager would export its methods
+	volumes  *volumeops.Controller
 	placer   *placement.Placer
 	log      *slog.Logger
 
-	// allocating serializes the allocation of subnets, VNIs, addresses and ports. It must be held
-	// from reading the current allocations until the new ones are committed.
-	allocating lock
-
-	// admitting is held while an admitted change is written.
-	admitting lock
+	allocating, admitting state.Mutex // those of state
 
 	// outdatedPlans has the IDs of pending plans whose approval was refused, until they are made again.
 	outdatedPlans sync.Map
@@ -52,99 +43,79 @@ type clusterState struct {
 	attached attachedRuns
 	updates  imageUpdates
 
-	standby atomic.Pointer[standby.Controller] // nil unless this manager leads
-	builds  atomic.Pointer[builds.Controller]  // nil unless this manager leads
+	builds atomic.Pointer[builds.Controller] // nil unless this manager leads
 }
-
-// lock is a channel-based mutex. It is used where the holder may wait on a timer, for example
-// during a Raft proposal. Goroutines blocked on a sync.Mutex would stall the simulated clock in
-// tests.
-type lock chan struct{}
-
-func (l lock) Lock()   { l <- struct{}{} }
-func (l lock) Unlock() { <-l }
 
 func newClusterState(config Config) (*clusterState, error) {
-	contents, err := lru.New[swarm.Digest, *swarm.Stack](contentCacheSize)
+	cluster, err := state.New(config.Store, config.Blobs, config.Pool)
 	if err != nil {
-		return nil, fmt.Errorf("create stack cache: %w", err)
+		return nil, err
 	}
-	s := &clusterState{allocating: make(lock, 1), admitting: make(lock, 1), config: config, store: config.Store, blobs: config.Blobs, registry: config.Registry, contents: contents, log: config.Log}
-	s.agents = adaptAgents(config.Agents)
-	s.placer = placement.New(placement.Config{Store: config.Store, Pool: config.Pool, Claims: s.claimsOf, Accepted: s.acceptedStacks})
+	s := &clusterState{
+		config: config, agents: adaptAgents(config.Agents), state: cluster,
+		store: config.Store, blobs: config.Blobs, registry: config.Registry, log: config.Log,
+		placer: cluster.Placer, allocating: cluster.Allocating, admitting: cluster.Admitting,
+	}
+	s.volumes = volumeops.New(cluster,
+		volumeops.Agents{Volumes: s.agents.volumes, Sync: s.agents.sync, Standby: s.agents.standby},
+		RegistryAccess(s.store, s.blobs), s.log)
 	s.images = s.newImageController()
 	return s, nil
-}
-
-// propose commits a command to the Raft log.
-func (s *clusterState) propose(ctx context.Context, command store.Command) error {
-	_, err := s.store.Propose(ctx, command)
-	return err
 }
 
 // now returns the wall clock time in UTC, as stored in the Raft log.
 func (s *clusterState) now() time.Time { return time.Now().UTC() }
 
-// content returns the rendered stack with the given digest, or nil if digest is empty. Content is
-// immutable, so decoded stacks are cached.
+// The functions below are shorthand for those of package state.
+
+func (s *clusterState) propose(ctx context.Context, command store.Command) error {
+	return s.state.Propose(ctx, command)
+}
+
 func (s *clusterState) content(ctx context.Context, digest swarm.Digest) (*swarm.Stack, error) {
-	if digest == "" {
-		return nil, nil
-	}
-	if stack, cached := s.contents.Get(digest); cached {
-		return stack, nil
-	}
-	data, err := s.blobs.Get(ctx, digest)
-	if err != nil {
-		return nil, err
-	}
-	stack := new(swarm.Stack)
-	if err := codec.Decode(data, stack); err != nil {
-		return nil, err
-	}
-	s.contents.Add(digest, stack)
-	return stack, nil
+	return s.state.Content(ctx, digest)
 }
 
-// put encodes v and stores it as a blob.
 func (s *clusterState) put(ctx context.Context, v any) (swarm.Digest, error) {
-	data, err := codec.Encode(v)
-	if err != nil {
-		return "", err
-	}
-	return s.blobs.Put(ctx, data)
+	return s.state.Put(ctx, v)
 }
 
-// serviceOfTask returns the service that task was created from.
+func (s *clusterState) acceptedStacks(view *store.View) []*swarm.Stack {
+	return s.state.AcceptedStacks(view)
+}
+
 func (s *clusterState) serviceOfTask(view *store.View, task swarm.Task) (swarm.Service, bool) {
-	record, found := view.Stack(task.Service.Stack())
-	if !found {
-		return swarm.Service{}, false
-	}
-	name, spec := task.Service.Name(), task.Spec
-	if task.IsPreStart() {
-		name = task.Run.Step
-	} else if task.Run != nil {
-		spec = task.Run.Of
-	}
-	for _, digest := range []swarm.Digest{record.Accepted.Content, record.Healthy.Content} {
-		stack, err := s.content(context.Background(), digest)
-		if err != nil {
-			continue
-		}
-		if service, ok := stack.Service(name); ok && service.Spec == spec {
-			return service, true
-		}
-	}
-	return swarm.Service{}, false
+	return s.state.ServiceOfTask(view, task)
 }
 
-// claimsOf computes the resources and ports that a task reserves from its service's definition.
-// This is needed for tasks created by builds that did not store Task.Claims.
-func (s *clusterState) claimsOf(view *store.View, task swarm.Task) *swarm.Claims {
-	service, found := s.serviceOfTask(view, task)
-	if !found {
-		return nil
-	}
-	return &swarm.Claims{Resources: service.Reservations, Ports: service.Task.HostPorts}
+func (s *clusterState) viewStack(ctx context.Context, view *store.View, name swarm.StackName) (reconciler.View, bool, error) {
+	return s.state.ViewStack(ctx, view, name)
+}
+
+func (s *clusterState) mountedOn(view *store.View, node swarm.NodeID, ids []swarm.VolumeID) []swarm.Task {
+	return s.state.MountedOn(view, node, ids)
+}
+
+func (s *clusterState) userOf(view *store.View, volume swarm.KeptVolume) swarm.TaskID {
+	return s.state.UserOf(view, volume)
+}
+
+func (s *clusterState) references(ctx context.Context, view *store.View) *ownership.References {
+	return s.state.References(ctx, view)
+}
+
+func isLost(view *store.View, id swarm.NodeID) bool {
+	return state.IsLost(view, id)
+}
+
+func hostname(view *store.View, id swarm.NodeID) string {
+	return state.Hostname(view, id)
+}
+
+func lockHolders(keyspace *kv.Keyspace, stacks ...*swarm.Stack) map[string]swarm.TaskID {
+	return state.LockHolders(keyspace, stacks...)
+}
+
+func rebalances(stack *swarm.Stack) bool {
+	return state.Rebalances(stack)
 }

@@ -56,9 +56,9 @@ var homes = map[string][]string{
 }
 
 // depth is the longest chain of imports inside the module: main, the daemon, a manager's
-// assembly, the manager, one of its topics, a part of that, the API's types, status, volume
-// ownership, the nouns.
-const depth = 10
+// assembly, the manager, one of its topics, the shared state, a part below that, the controller
+// runner, status, a pure package, the nouns.
+const depth = 11
 
 func TestTheNounsImportOnlyTheStandardLibrary(t *testing.T) {
 	for _, imp := range packageNamed(t, "swarm").Imports {

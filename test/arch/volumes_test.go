@@ -29,7 +29,7 @@ func TestOnlyTheOwnershipPackageSaysWhatHoldsAVolume(t *testing.T) {
 }
 
 func TestWhoeverDeletesAVolumeAsksWhoRefersToIt(t *testing.T) {
-	asking := filesMatching(t, regexp.MustCompile(`\.references\(ctx, `))
+	asking := filesMatching(t, regexp.MustCompile(`\.[rR]eferences\(ctx, `))
 	exempt := []string{
 		"manager/dispatcher/reports.go",    // confirms that a node has carried out a deletion
 		"manager/outage.go",                // does the same for the simulated nodes of a fork

@@ -1,4 +1,4 @@
-package manager
+package volumeops
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
+	"github.com/gitswarm/gitswarm/manager/internal/state"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -15,31 +16,31 @@ import (
 // AdoptVolume makes the files found on the given node the volume's data, even if the cluster
 // expected different files or has no record of them. If this releases a copy on another node,
 // AdoptVolume returns that node.
-func (m *Manager) AdoptVolume(ctx context.Context, id swarm.VolumeID, node swarm.NodeID, by string) (swarm.NodeID, error) {
-	displaced, err := m.displacedBy(m.store.View(), id, node)
+func (c *Controller) AdoptVolume(ctx context.Context, id swarm.VolumeID, node swarm.NodeID, by string) (swarm.NodeID, error) {
+	displaced, err := c.displacedBy(c.store.View(), id, node)
 	if err == nil {
-		err = m.propose(ctx, store.Command{By: by, AdoptVolume: &store.AdoptVolume{Volume: id, Node: node, Instead: displaced}})
+		err = c.state.Propose(ctx, store.Command{By: by, AdoptVolume: &store.AdoptVolume{Volume: id, Node: node, Instead: displaced}})
 	}
 	if err == nil && displaced != "" {
-		err = m.forgetOnRemovedNodes(ctx, by)
+		err = c.forgetOnRemovedNodes(ctx, by)
 	}
 	if err != nil {
-		return "", fmt.Errorf("adopt volume %s: %w", m.store.View().VolumeName(id).Shown(), err)
+		return "", fmt.Errorf("adopt volume %s: %w", c.store.View().VolumeName(id).Shown(), err)
 	}
 	return displaced, nil
 }
 
 // displacedBy returns the node whose copy of the volume would be released by an adoption. Only a
 // copy that is faulty or on a lost node can be released.
-func (m *Manager) displacedBy(view *store.View, id swarm.VolumeID, node swarm.NodeID) (swarm.NodeID, error) {
+func (c *Controller) displacedBy(view *store.View, id swarm.VolumeID, node swarm.NodeID) (swarm.NodeID, error) {
 	record, _ := view.Node(node)
 	disk, exists := record.Description.Volumes.Find(id)
-	if !exists || isLost(view, node) {
-		return "", fmt.Errorf("node %s reports no files for this volume; run `gitswarm volume ls` to see which nodes do", hostname(view, node))
+	if !exists || state.IsLost(view, node) {
+		return "", fmt.Errorf("node %s reports no files for this volume; run `gitswarm volume ls` to see which nodes do", state.Hostname(view, node))
 	}
 	kept, former := placement.VolumesNamed(view, id)
 	if slices.ContainsFunc(former, func(v swarm.KeptVolume) bool { return v.Node == node && !v.Dropped.IsZero() }) {
-		return "", fmt.Errorf("node %s is deleting the volume's files", hostname(view, node))
+		return "", fmt.Errorf("node %s is deleting the volume's files", state.Hostname(view, node))
 	}
 	kept = slices.DeleteFunc(kept, func(v swarm.KeptVolume) bool { // the copies of other replicas stay
 		return v.Node != node && v.Slots != "" && disk.Slots != "" && !v.Slots.Overlaps(disk.Slots)
@@ -54,21 +55,21 @@ func (m *Manager) displacedBy(view *store.View, id swarm.VolumeID, node swarm.No
 	}
 	if own := slices.IndexFunc(kept, func(v swarm.KeptVolume) bool { return v.Node == node }); own >= 0 {
 		if kept[own].Fault == "" {
-			return "", fmt.Errorf("the volume already uses the files on %s", hostname(view, node))
+			return "", fmt.Errorf("the volume already uses the files on %s", state.Hostname(view, node))
 		}
 		return "", nil
 	}
-	unusable := slices.DeleteFunc(slices.Clone(kept), func(v swarm.KeptVolume) bool { return v.Fault == "" && !isLost(view, v.Node) })
+	unusable := slices.DeleteFunc(slices.Clone(kept), func(v swarm.KeptVolume) bool { return v.Fault == "" && !state.IsLost(view, v.Node) })
 	switch {
 	case len(kept) == 0:
 		return "", nil
 	case len(unusable) == 0:
-		return "", fmt.Errorf("the volume's data on %s is intact; to discard it, run `gitswarm volume abandon %s --node %[1]s` first", hostname(view, kept[0].Node), view.VolumeName(id).Shown())
+		return "", fmt.Errorf("the volume's data on %s is intact; to discard it, run `gitswarm volume abandon %s --node %[1]s` first", state.Hostname(view, kept[0].Node), view.VolumeName(id).Shown())
 	case len(unusable) > 1:
 		return "", errors.New("several nodes have lost a volume with this name; run `gitswarm volume abandon --node` for all but one of them first")
 	}
-	if user := m.userOf(view, unusable[0]); user != "" && !isLost(view, unusable[0].Node) {
-		return "", fmt.Errorf("%s is still running on %s; run `gitswarm stop %s` first", user, hostname(view, unusable[0].Node), stackOf(view, user))
+	if user := c.state.UserOf(view, unusable[0]); user != "" && !state.IsLost(view, unusable[0].Node) {
+		return "", fmt.Errorf("%s is still running on %s; run `gitswarm stop %s` first", user, state.Hostname(view, unusable[0].Node), stackOf(view, user))
 	}
 	return unusable[0].Node, nil
 }

@@ -1,4 +1,4 @@
-package manager
+package volumeops
 
 import (
 	"context"
@@ -45,9 +45,9 @@ func (p drainPeers) compare(a, b *swarm.Node) int {
 }
 
 // peersOf locates the peers of the services of a move, given the moves that were planned before it.
-func (m *Manager) peersOf(ctx context.Context, view *store.View, move drainMove, earlier []drainMove) (peers drainPeers, err error) {
+func (c *Controller) peersOf(ctx context.Context, view *store.View, move drainMove, earlier []drainMove) (peers drainPeers, err error) {
 	for _, task := range move.tasks {
-		stackView, _, err := m.viewStack(ctx, view, task.Service.Stack())
+		stackView, _, err := c.state.ViewStack(ctx, view, task.Service.Stack())
 		if err != nil {
 			return nil, err
 		}

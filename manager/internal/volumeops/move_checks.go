@@ -1,4 +1,4 @@
-package manager
+package volumeops
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/util/bytesize"
 	"github.com/gitswarm/gitswarm/internal/util/errtext"
+	"github.com/gitswarm/gitswarm/manager/internal/state"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/manager/volumes"
@@ -18,24 +19,24 @@ import (
 
 // checkMove runs the checks of a move that need no request to a node. It returns the move and the tasks
 // that it stops.
-func (s *clusterState) checkMove(ctx context.Context, view *store.View, volume swarm.KeptVolume, slot int, to swarm.NodeID) (move volumes.Move, users []swarm.Task, err error) {
-	move.Node, move.To, move.Synced = volume.Node, to, s.canSync(view, volume.Node, to)
+func (c *Controller) checkMove(ctx context.Context, view *store.View, volume swarm.KeptVolume, slot int, to swarm.NodeID) (move volumes.Move, users []swarm.Task, err error) {
+	move.Node, move.To, move.Synced = volume.Node, to, c.CanSync(view, volume.Node, to)
 	if slot != 0 && !volume.Slots.Has(slot) {
-		return move, nil, fmt.Errorf("the copy on %s has no data of replica %d; see `gitswarm volume ls`", hostname(view, volume.Node), slot)
+		return move, nil, fmt.Errorf("the copy on %s has no data of replica %d; see `gitswarm volume ls`", state.Hostname(view, volume.Node), slot)
 	}
-	if err := cmp.Or(checkMoveNodes(view, volume.Node, to), s.checkLeftWorkTree(ctx, view, volume.ID)); err != nil {
+	if err := cmp.Or(checkMoveNodes(view, volume.Node, to), c.checkLeftWorkTree(ctx, view, volume.ID)); err != nil {
 		return move, nil, err
 	}
-	if move.Volumes, _, err = s.volumeGroup(ctx, view, volume.Node, volume.ID); err != nil {
+	if move.Volumes, _, err = c.volumeGroup(ctx, view, volume.Node, volume.ID); err != nil {
 		return move, nil, err
 	}
-	if move.Slots, err = s.splitSlots(ctx, view, volume.Node, move.Volumes, slot); err != nil {
+	if move.Slots, err = c.splitSlots(ctx, view, volume.Node, move.Volumes, slot); err != nil {
 		return move, nil, err
 	}
 	if move.Slots != "" && !move.Synced {
 		return move, nil, errCannotSplit
 	}
-	if users, err = s.checkMovable(ctx, view, move); err != nil {
+	if users, err = c.checkMovable(ctx, view, move); err != nil {
 		return move, nil, err
 	}
 	// A drain does not make this check: its node takes no new task, so the rollout would wait for the move.
@@ -44,14 +45,14 @@ func (s *clusterState) checkMove(ctx context.Context, view *store.View, volume s
 			return move, nil, fmt.Errorf("a rollout of stack %[1]s is in progress; wait for it with `gitswarm status %[1]s --wait`", record.Name)
 		}
 	}
-	return move, users, s.checkDestination(ctx, view, users, move.Volumes, to, move.Synced)
+	return move, users, c.checkDestination(ctx, view, users, move.Volumes, to, move.Synced)
 }
 
 // checkLeftWorkTree refuses to move a volume of a stack that still runs a working tree. After a switch to git
 // was rolled back, its services use volumes that their definitions do not name.
-func (s *clusterState) checkLeftWorkTree(ctx context.Context, view *store.View, id swarm.VolumeID) error {
+func (c *Controller) checkLeftWorkTree(ctx context.Context, view *store.View, id swarm.VolumeID) error {
 	record, _ := view.Stack(view.VolumeOwner(id))
-	healthy, err := s.content(ctx, record.Healthy.Content)
+	healthy, err := c.state.Content(ctx, record.Healthy.Content)
 	if healthy.MountsWorkTree() {
 		return fmt.Errorf("stack %s still runs the working tree of `gitswarm up`; deploy it from git first", record.Name)
 	}
@@ -60,19 +61,19 @@ func (s *clusterState) checkLeftWorkTree(ctx context.Context, view *store.View, 
 
 // checkDestination returns an error if a node cannot take the volumes or run the tasks. A synced move
 // may go to a node with an old copy of a volume, because it sets that aside.
-func (s *clusterState) checkDestination(ctx context.Context, view *store.View, tasks []swarm.Task, group []swarm.VolumeID, to swarm.NodeID, synced bool) error {
+func (c *Controller) checkDestination(ctx context.Context, view *store.View, tasks []swarm.Task, group []swarm.VolumeID, to swarm.NodeID, synced bool) error {
 	for _, id := range group {
 		if err := checkNameFree(view, id, to); err != nil && (!synced || !hasOldCopy(view, id, to)) {
 			return err
 		}
 	}
-	return s.checkRunnable(ctx, view, tasks, group, to)
+	return c.checkRunnable(ctx, view, tasks, group, to)
 }
 
-func (s *clusterState) checkRunnable(ctx context.Context, view *store.View, tasks []swarm.Task, group []swarm.VolumeID, to swarm.NodeID) error {
-	reason, err := s.placer.Unsuited(view, tasks, group, to, s.viewer(ctx, view))
+func (c *Controller) checkRunnable(ctx context.Context, view *store.View, tasks []swarm.Task, group []swarm.VolumeID, to swarm.NodeID) error {
+	reason, err := c.state.Placer.Unsuited(view, tasks, group, to, c.state.Viewer(ctx, view))
 	if reason != "" {
-		return fmt.Errorf("node %s cannot run %s", hostname(view, to), reason)
+		return fmt.Errorf("node %s cannot run %s", state.Hostname(view, to), reason)
 	}
 	return err
 }
@@ -85,10 +86,10 @@ func hasOldCopy(view *store.View, id swarm.VolumeID, node swarm.NodeID) bool {
 
 // findMovable returns the volume to move. It returns an error for a volume that is not stored on a
 // node, since that needs no move.
-func (m *Manager) findMovable(ctx context.Context, view *store.View, id swarm.VolumeID, from swarm.NodeID) (swarm.KeptVolume, error) {
+func (c *Controller) findMovable(ctx context.Context, view *store.View, id swarm.VolumeID, from swarm.NodeID) (swarm.KeptVolume, error) {
 	kept, _ := placement.VolumesNamed(view, id)
 	kept = slices.DeleteFunc(kept, func(v swarm.KeptVolume) bool { return from != "" && v.Node != from })
-	external, _ := operatorVolume(view, id)
+	external, _ := OperatorVolume(view, id)
 	switch {
 	case external.Mount != nil:
 		return external, fmt.Errorf("the volume is %s, which is not tied to a node: its services can run anywhere, so there is nothing to move", external.Mount.Source)
@@ -98,7 +99,7 @@ func (m *Manager) findMovable(ctx context.Context, view *store.View, id swarm.Vo
 		return kept[0], checkIdle(view, kept[0])
 	}
 	record, _ := view.Stack(view.VolumeOwner(id))
-	stack, err := m.content(ctx, record.Accepted.Content)
+	stack, err := c.state.Content(ctx, record.Accepted.Content)
 	if err != nil {
 		return swarm.KeptVolume{}, err
 	}
@@ -118,14 +119,14 @@ func (m *Manager) findMovable(ctx context.Context, view *store.View, id swarm.Vo
 // expected data.
 func checkIdle(view *store.View, volume swarm.KeptVolume) error {
 	if volume.Fault != "" {
-		return fmt.Errorf("volume %s on %s %s; run `gitswarm status` to see how to repair it", view.VolumeName(volume.ID).Shown(), hostname(view, volume.Node), volume.Fault.Describe())
+		return fmt.Errorf("volume %s on %s %s; run `gitswarm status` to see how to repair it", view.VolumeName(volume.ID).Shown(), state.Hostname(view, volume.Node), volume.Fault.Describe())
 	}
 	return checkNotHeld(view, volume)
 }
 
 // checkMoveNodes returns an error if the source or destination node cannot take part in a move.
 func checkMoveNodes(view *store.View, from, to swarm.NodeID) error {
-	name := hostname(view, to)
+	name := state.Hostname(view, to)
 	if from == to {
 		return fmt.Errorf("the volume is already on node %s", name)
 	}
@@ -140,9 +141,9 @@ func checkMoveNodes(view *store.View, from, to swarm.NodeID) error {
 		node, _ := view.Node(id)
 		switch {
 		case node.State != swarm.NodeReady:
-			return fmt.Errorf("node %s, which holds the volume, is %s; start it, or run `gitswarm status` to see how to fail over or restore the volume", hostname(view, id), node.State)
+			return fmt.Errorf("node %s, which holds the volume, is %s; start it, or run `gitswarm status` to see how to fail over or restore the volume", state.Hostname(view, id), node.State)
 		case node.Description.Level < store.MoveLevel:
-			return fmt.Errorf("node %s runs an older build that cannot move volumes; run `gitswarm cluster upgrade`", hostname(view, id))
+			return fmt.Errorf("node %s runs an older build that cannot move volumes; run `gitswarm cluster upgrade`", state.Hostname(view, id))
 		}
 	}
 	return nil
@@ -154,14 +155,14 @@ func checkNameFree(view *store.View, id swarm.VolumeID, node swarm.NodeID) error
 	for _, volume := range view.CopiesOf(id) {
 		switch hold := view.HoldOn(volume); {
 		case hold.Relocates() && hold.To == node:
-			return fmt.Errorf("volume %s on node %s is already moving to node %s; a node can hold only one volume with that name", view.VolumeName(id).Shown(), hostname(view, volume.Node), hostname(view, node))
+			return fmt.Errorf("volume %s on node %s is already moving to node %s; a node can hold only one volume with that name", view.VolumeName(id).Shown(), state.Hostname(view, volume.Node), state.Hostname(view, node))
 		case volume.Node != node:
 		case !volume.Dropped.IsZero():
-			return fmt.Errorf("node %s is %s %s; try again in a moment", hostname(view, node), errtext.StaleCopy, view.VolumeName(id).Shown())
+			return fmt.Errorf("node %s is %s %s; try again in a moment", state.Hostname(view, node), errtext.StaleCopy, view.VolumeName(id).Shown())
 		case volume.Moved():
-			return fmt.Errorf("node %[1]s still has the old copy of %[2]s from an earlier move; delete it with `gitswarm volume rm %[2]s --node %[1]s`", hostname(view, node), view.VolumeName(id).Shown())
+			return fmt.Errorf("node %[1]s still has the old copy of %[2]s from an earlier move; delete it with `gitswarm volume rm %[2]s --node %[1]s`", state.Hostname(view, node), view.VolumeName(id).Shown())
 		default:
-			return fmt.Errorf("node %s already has its own volume %s; choose a node without one, see `gitswarm volume ls`", hostname(view, node), view.VolumeName(id).Shown())
+			return fmt.Errorf("node %s already has its own volume %s; choose a node without one, see `gitswarm volume ls`", state.Hostname(view, node), view.VolumeName(id).Shown())
 		}
 	}
 	return nil
@@ -169,19 +170,19 @@ func checkNameFree(view *store.View, id swarm.VolumeID, node swarm.NodeID) error
 
 // checkMovable returns the tasks that a move stops, or an error if it would disturb something else that
 // is in progress, or cost a quorum group several members.
-func (s *clusterState) checkMovable(ctx context.Context, view *store.View, move volumes.Move) ([]swarm.Task, error) {
+func (c *Controller) checkMovable(ctx context.Context, view *store.View, move volumes.Move) ([]swarm.Task, error) {
 	for _, volume := range view.VolumesOn(move.Node) {
 		if err := checkIdle(view, volume); err != nil && slices.Contains(move.Volumes, volume.ID) {
 			return nil, err
 		}
 	}
-	users := move.Affected(s.mountedOn(view, move.Node, move.Volumes))
+	users := move.Affected(c.state.MountedOn(view, move.Node, move.Volumes))
 	for _, task := range users {
-		if _, replica := s.serviceOfTask(view, task); task.Job || !replica {
+		if _, replica := c.state.ServiceOfTask(view, task); task.Job || !replica {
 			return nil, fmt.Errorf("task %s is using the volume, and a move would interrupt it; wait until it finishes", task.ID)
 		}
 	}
-	return users, s.checkOneMember(ctx, view, users)
+	return users, c.checkOneMember(ctx, view, users)
 }
 
 // measureTimeout limits how long nodes may take to measure volume sizes.
@@ -189,26 +190,26 @@ const measureTimeout = 2 * time.Minute
 
 // checkFreeSpace returns the total size of the volumes in bytes, or an error if the destination
 // does not have enough free space for them.
-func (s *clusterState) checkFreeSpace(ctx context.Context, view *store.View, ids []swarm.VolumeID, from, to swarm.NodeID) (int64, error) {
+func (c *Controller) checkFreeSpace(ctx context.Context, view *store.View, ids []swarm.VolumeID, from, to swarm.NodeID) (int64, error) {
 	ctx, stop := context.WithTimeout(ctx, measureTimeout)
 	defer stop()
 	total := int64(0)
 	for _, id := range ids {
-		size, _, err := s.agents.volumes.MeasureVolume(ctx, from, id)
+		size, _, err := c.agents.Volumes.MeasureVolume(ctx, from, id)
 		if err != nil {
 			return 0, err
 		}
 		total += size
 	}
-	existing, free, err := s.agents.volumes.MeasureVolume(ctx, to, ids[0])
+	existing, free, err := c.agents.Volumes.MeasureVolume(ctx, to, ids[0])
 	if err != nil {
 		return 0, err
 	}
 	if existing > 0 && !hasOldCopy(view, ids[0], to) {
-		return 0, fmt.Errorf("node %[1]s has files for volume %[2]s that the cluster has no record of; inspect them under volumes in its data directory, and delete them with `gitswarm volume rm %[2]s --node %[1]s`", hostname(view, to), ids[0].Shown())
+		return 0, fmt.Errorf("node %[1]s has files for volume %[2]s that the cluster has no record of; inspect them under volumes in its data directory, and delete them with `gitswarm volume rm %[2]s --node %[1]s`", state.Hostname(view, to), ids[0].Shown())
 	}
-	if s.agents.sync != nil {
-		copies, _ := s.agents.sync.InspectStandby(ctx, to, ids) // an older node has none
+	if c.agents.Sync != nil {
+		copies, _ := c.agents.Sync.InspectStandby(ctx, to, ids) // an older node has none
 		for _, standby := range copies {
 			if !standby.Promoted {
 				free += standby.Size
@@ -216,7 +217,7 @@ func (s *clusterState) checkFreeSpace(ctx context.Context, view *store.View, ids
 		}
 	}
 	if need := total + total/20; free < need { // 5% headroom for directories and other writes on the node
-		return 0, fmt.Errorf("node %s has %s free, but %s is needed; `gitswarm volume prune --purge` lists what can be deleted", hostname(view, to), bytesize.Text(free), bytesize.Text(need))
+		return 0, fmt.Errorf("node %s has %s free, but %s is needed; `gitswarm volume prune --purge` lists what can be deleted", state.Hostname(view, to), bytesize.Text(free), bytesize.Text(need))
 	}
 	return total, nil
 }

@@ -1,4 +1,4 @@
-package manager
+package volumeops
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
+	"github.com/gitswarm/gitswarm/manager/internal/state"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -15,43 +16,43 @@ import (
 // they may start elsewhere, with an empty volume. What the volume holds on
 // that node is set aside. If it had moved there, and its files from before are left, these
 // are the volume again.
-func (m *Manager) ReleaseVolume(ctx context.Context, id swarm.VolumeID, node swarm.NodeID, by string) error {
-	view := m.store.View()
+func (c *Controller) ReleaseVolume(ctx context.Context, id swarm.VolumeID, node swarm.NodeID, by string) error {
+	view := c.store.View()
 	volume, err := idleVolumeOn(view, id, node)
 	if err != nil {
 		return fmt.Errorf("abandon volume %s: %w", view.VolumeName(id).Shown(), err)
 	}
-	if user := m.userOf(view, volume); user != "" && !isLost(view, volume.Node) {
+	if user := c.state.UserOf(view, volume); user != "" && !state.IsLost(view, volume.Node) {
 		return fmt.Errorf("abandon volume %s: in use by %s on node %s; run `gitswarm stop %s` first, or keep the data with `gitswarm volume move %[1]s NODE`",
-			view.VolumeName(id).Shown(), user, hostname(view, volume.Node), stackOf(view, user))
+			view.VolumeName(id).Shown(), user, state.Hostname(view, volume.Node), stackOf(view, user))
 	}
 	old, left := volume.Former(view.Volumes())
 	if _, member := view.Node(old.Node); left && !member { // nothing can ever start on that copy
-		if err := m.dropVolume(ctx, store.Command{By: by, DropVolumes: []swarm.KeptVolume{old}}); err != nil {
+		if err := c.dropVolume(ctx, store.Command{By: by, DropVolumes: []swarm.KeptVolume{old}}); err != nil {
 			return err
 		}
 		left = false
 	}
 	volume.Aside = true
 	if !left {
-		return m.dropVolume(ctx, store.Command{By: by, DropVolumes: []swarm.KeptVolume{volume}})
+		return c.dropVolume(ctx, store.Command{By: by, DropVolumes: []swarm.KeptVolume{volume}})
 	}
 	move := swarm.VolumeMove{Began: old.Move.Began, Problem: "abandoned on that node by " + operator(by) + ", so the old copy on this node is in use again"}
-	return m.dropVolume(ctx, store.Command{By: by, MoveVolumes: &store.MoveVolumes{Node: old.Node, Volumes: []swarm.VolumeID{id}, Move: move, Return: true}})
+	return c.dropVolume(ctx, store.Command{By: by, MoveVolumes: &store.MoveVolumes{Node: old.Node, Volumes: []swarm.VolumeID{id}, Move: move, Return: true}})
 }
 
 // dropVolume gives a volume up by a command. One on a node that has left the cluster is
 // forgotten at once: nobody will say that it is removed.
-func (m *Manager) dropVolume(ctx context.Context, drop store.Command) error {
-	if err := m.propose(ctx, drop); err != nil {
+func (c *Controller) dropVolume(ctx context.Context, drop store.Command) error {
+	if err := c.state.Propose(ctx, drop); err != nil {
 		return err
 	}
-	return m.forgetOnRemovedNodes(ctx, drop.By)
+	return c.forgetOnRemovedNodes(ctx, drop.By)
 }
 
 // forgetOnRemovedNodes forgets the dropped volumes of nodes that have left the cluster.
-func (s *clusterState) forgetOnRemovedNodes(ctx context.Context, by string) error {
-	view := s.store.View()
+func (c *Controller) forgetOnRemovedNodes(ctx context.Context, by string) error {
+	view := c.store.View()
 	dropped := slices.DeleteFunc(view.DroppedVolumes(), func(v swarm.KeptVolume) bool {
 		_, member := view.Node(v.Node)
 		return member
@@ -59,14 +60,7 @@ func (s *clusterState) forgetOnRemovedNodes(ctx context.Context, by string) erro
 	if len(dropped) == 0 {
 		return nil
 	}
-	return s.propose(ctx, store.Command{By: by, DropVolumes: dropped})
-}
-
-// isLost reports whether a node is down or has left the cluster: what runs there
-// by the last word of it serves nobody.
-func isLost(view *store.View, id swarm.NodeID) bool {
-	node, known := view.Node(id)
-	return !known || node.State == swarm.NodeDown
+	return c.state.Propose(ctx, store.Command{By: by, DropVolumes: dropped})
 }
 
 // stackOf returns the current name of a task's stack. The task's ID keeps the name that it started with.
@@ -75,43 +69,36 @@ func stackOf(view *store.View, id swarm.TaskID) swarm.StackName {
 	return task.Service.Stack()
 }
 
-// hostname is what people call a node.
-func hostname(view *store.View, id swarm.NodeID) string {
-	if node, known := view.Node(id); known && node.Description.Hostname != "" {
-		return node.Description.Hostname
-	}
-	return string(id)
-}
-
 // RemoveVolume removes a volume that nothing refers to, and its node sets the data aside. What a move
 // left on a node is removed for good, with the volume or by itself.
-func (m *Manager) RemoveVolume(ctx context.Context, id swarm.VolumeID, node swarm.NodeID, by string) error {
-	return m.removeVolume(ctx, id, node, false, by)
+func (c *Controller) RemoveVolume(ctx context.Context, id swarm.VolumeID, node swarm.NodeID, by string) error {
+	return c.Remove(ctx, id, node, false, by)
 }
 
 // PurgeVolume is like RemoveVolume, but deletes the data and its standby copy at once.
-func (m *Manager) PurgeVolume(ctx context.Context, id swarm.VolumeID, node swarm.NodeID, by string) error {
-	return m.removeVolume(ctx, id, node, true, by)
+func (c *Controller) PurgeVolume(ctx context.Context, id swarm.VolumeID, node swarm.NodeID, by string) error {
+	return c.Remove(ctx, id, node, true, by)
 }
 
-func (m *Manager) removeVolume(ctx context.Context, id swarm.VolumeID, node swarm.NodeID, purge bool, by string) error {
-	view := m.store.View()
+// Remove is PurgeVolume if purge is set, and otherwise RemoveVolume.
+func (c *Controller) Remove(ctx context.Context, id swarm.VolumeID, node swarm.NodeID, purge bool, by string) error {
+	view := c.store.View()
 	volume, err := idleVolumeOn(view, id, node)
 	if err == nil {
-		err = m.checkUnused(ctx, view, volume, node != "")
+		err = c.checkUnused(ctx, view, volume, node != "")
 	}
 	if err == nil && purge && volume.Current() && volume.Standby.Node != "" {
-		err = m.removeStandby(ctx, volume, by)
+		err = c.removeStandby(ctx, volume, by)
 	}
 	if err != nil {
 		return fmt.Errorf("remove volume %s: %w", view.VolumeName(id).Shown(), err)
 	}
 	volume.Aside = !purge && !volume.Moved()
 	drop := []swarm.KeptVolume{volume}
-	if volume.Current() && (purge || !isLost(view, volume.Node)) { // otherwise an old copy may be the only data left
+	if volume.Current() && (purge || !state.IsLost(view, volume.Node)) { // otherwise an old copy may be the only data left
 		drop = append(drop, formerCopies(view.CopiesOf(id), volume.Node)...)
 	}
-	return m.dropVolume(ctx, store.Command{By: by, DropVolumes: drop})
+	return c.dropVolume(ctx, store.Command{By: by, DropVolumes: drop})
 }
 
 // formerCopies returns the copies that a volume left behind on its way to a node. They must not
@@ -129,34 +116,22 @@ func formerCopies(copies []swarm.KeptVolume, node swarm.NodeID) (former []swarm.
 
 // checkUnused returns an error if anything refers to a copy of a volume. If the user has selected
 // the copy, it may also be that of a replica which no longer exists.
-func (s *clusterState) checkUnused(ctx context.Context, view *store.View, volume swarm.KeptVolume, selected bool) error {
-	references := s.references(ctx, view).ToCopy(volume)
-	if len(references) == 0 || selected && references[0].Kind != ownership.Container && s.leftByScaleDown(view, volume) {
+func (c *Controller) checkUnused(ctx context.Context, view *store.View, volume swarm.KeptVolume, selected bool) error {
+	references := c.state.References(ctx, view).ToCopy(volume)
+	if len(references) == 0 || selected && references[0].Kind != ownership.Container && c.leftByScaleDown(view, volume) {
 		return nil
 	}
 	return references[0].Err()
 }
 
-// references returns who refers to which volume.
-func (s *clusterState) references(ctx context.Context, view *store.View) *ownership.References {
-	return ownership.Index(ownership.Cluster{
-		Stacks: view.Stacks(), Names: view.VolumeNames(), Tasks: view.AllTasks(),
-		Mounts: func(task swarm.Task) []swarm.VolumeID { return s.mountedBy(view, task) },
-		Content: func(digest swarm.Digest) (*swarm.Stack, bool) {
-			stack, err := s.content(ctx, digest)
-			return stack, err == nil
-		},
-	})
-}
-
 // checkNotHeld returns an error if an operation holds a copy of a volume.
 func checkNotHeld(view *store.View, volume swarm.KeptVolume) error {
-	return view.HoldOn(volume).Err(view.VolumeName(volume.ID).Shown(), func(id swarm.NodeID) string { return hostname(view, id) })
+	return view.HoldOn(volume).Err(view.VolumeName(volume.ID).Shown(), func(id swarm.NodeID) string { return state.Hostname(view, id) })
 }
 
 // leftByScaleDown reports whether a volume belongs to a replica that no longer exists. The copy of
 // the first replica never does. Without recorded slots, that is the oldest.
-func (s *clusterState) leftByScaleDown(view *store.View, volume swarm.KeptVolume) bool {
+func (c *Controller) leftByScaleDown(view *store.View, volume swarm.KeptVolume) bool {
 	kept, _ := placement.VolumesNamed(view, volume.ID)
 	precedes := func(v swarm.KeptVolume) bool {
 		if volume.Slots == "" {
@@ -165,7 +140,7 @@ func (s *clusterState) leftByScaleDown(view *store.View, volume swarm.KeptVolume
 		return v.Node != volume.Node && !volume.Slots.Has(1)
 	}
 	wants := func(task swarm.Task) bool {
-		return task.Run == nil && task.Desired <= swarm.DesiredRun && slices.Contains(s.mountedBy(view, task), volume.ID)
+		return task.Run == nil && task.Desired <= swarm.DesiredRun && slices.Contains(c.state.MountedBy(view, task), volume.ID)
 	}
 	return volume.Current() && slices.ContainsFunc(kept, precedes) && !slices.ContainsFunc(view.TasksOn(volume.Node), wants)
 }
@@ -192,17 +167,9 @@ func volumeOn(view *store.View, id swarm.VolumeID, node swarm.NodeID) (swarm.Kep
 		return swarm.KeptVolume{}, fmt.Errorf("volume not found; see `gitswarm volume ls`")
 	case 1:
 		if !found[0].Dropped.IsZero() {
-			return found[0], fmt.Errorf("the volume is being removed: node %s has not deleted it yet", hostname(view, found[0].Node))
+			return found[0], fmt.Errorf("the volume is being removed: node %s has not deleted it yet", state.Hostname(view, found[0].Node))
 		}
 		return found[0], nil
 	}
 	return swarm.KeptVolume{}, fmt.Errorf("%d nodes have a volume with this name; select one with --node", len(found))
-}
-
-// userOf names a live task that mounts the volume, or "".
-func (s *clusterState) userOf(view *store.View, volume swarm.KeptVolume) swarm.TaskID {
-	if users := s.mountedOn(view, volume.Node, []swarm.VolumeID{volume.ID}); len(users) > 0 {
-		return users[0].ID
-	}
-	return ""
 }

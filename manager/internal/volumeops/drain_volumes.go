@@ -1,4 +1,4 @@
-package manager
+package volumeops
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
+	"github.com/gitswarm/gitswarm/manager/internal/state"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/manager/volumes"
@@ -30,8 +31,8 @@ const planMeasureTimeout = 5 * time.Second
 
 // PlanDrainMoves describes the moves that a drain of a node would start. It also returns the stops,
 // from MustStop, that these moves would not avoid. The nodes in avoid are no destinations.
-func (m *Manager) PlanDrainMoves(ctx context.Context, node swarm.NodeID, avoid []swarm.NodeID, stops []string) (moves, remaining []string) {
-	view := m.store.View()
+func (c *Controller) PlanDrainMoves(ctx context.Context, node swarm.NodeID, avoid []swarm.NodeID, stops []string) (moves, remaining []string) {
+	view := c.store.View()
 	remaining = slices.Clone(stops)
 	measuring, cancel := context.WithTimeout(ctx, planMeasureTimeout)
 	defer cancel()
@@ -43,7 +44,7 @@ func (m *Manager) PlanDrainMoves(ctx context.Context, node swarm.NodeID, avoid [
 		if from, _ := view.Node(move.from); from.Availability == swarm.NodeDrained { // clients poll a drained node
 			return nil
 		}
-		if _, err := m.checkFreeSpace(measuring, view, move.volumes, move.from, move.to); measuring.Err() == nil {
+		if _, err := c.checkFreeSpace(measuring, view, move.volumes, move.from, move.to); measuring.Err() == nil {
 			refused[move.volumes[0]] = err
 			return err
 		}
@@ -51,13 +52,13 @@ func (m *Manager) PlanDrainMoves(ctx context.Context, node swarm.NodeID, avoid [
 	}
 	var earlier []drainMove
 	for _, other := range avoid[:max(slices.Index(avoid, node), 0)] { // they are drained in this order
-		earlier = append(earlier, m.planDrain(ctx, view, other, earlier, accept)...)
+		earlier = append(earlier, c.planDrain(ctx, view, other, earlier, accept)...)
 	}
-	for _, move := range m.planDrain(ctx, view, node, earlier, accept) {
+	for _, move := range c.planDrain(ctx, view, node, earlier, accept) {
 		if move.err == nil {
-			moves = append(moves, strings.Join(shownNames(view, move.volumes), " and ")+" to "+hostname(view, move.to))
+			moves = append(moves, strings.Join(shownNames(view, move.volumes), " and ")+" to "+state.Hostname(view, move.to))
 		}
-		for _, task := range m.mountedOn(view, node, move.volumes) {
+		for _, task := range c.state.MountedOn(view, node, move.volumes) {
 			replica := fmt.Sprintf("%s/%s: its volume ", task.Service.Stack(), swarm.SlotName(task.Service.Name(), task.Slot))
 			switch at := slices.IndexFunc(remaining, func(stop string) bool { return strings.HasPrefix(stop, replica) }); {
 			case at < 0:
@@ -76,23 +77,23 @@ func (m *Manager) PlanDrainMoves(ctx context.Context, node swarm.NodeID, avoid [
 // MoveVolumesOff starts moving the volumes of a node's services to other nodes, and returns a line
 // about each. Call it just before the node is drained: a replica keeps running on a drained node only
 // while its volumes are being copied.
-func (m *Manager) MoveVolumesOff(ctx context.Context, node swarm.NodeID, by string) (lines []string) {
-	view := m.store.View()
+func (c *Controller) MoveVolumesOff(ctx context.Context, node swarm.NodeID, by string) (lines []string) {
+	view := c.store.View()
 	begin := func(move drainMove) error {
-		size, err := m.checkFreeSpace(ctx, view, move.volumes, node, move.to)
+		size, err := c.checkFreeSpace(ctx, view, move.volumes, node, move.to)
 		if err != nil {
 			return err
 		}
-		return m.propose(ctx, store.Command{By: by, MoveVolumes: &store.MoveVolumes{Node: node, Volumes: move.volumes, Move: swarm.VolumeMove{
-			To: move.to, Began: m.moveClock.next(m.store.Now()), Size: size, Synced: true, Precopy: true, Drain: true,
+		return c.state.Propose(ctx, store.Command{By: by, MoveVolumes: &store.MoveVolumes{Node: node, Volumes: move.volumes, Move: swarm.VolumeMove{
+			To: move.to, Began: c.moveClock.next(c.store.Now()), Size: size, Synced: true, Precopy: true, Drain: true,
 		}}})
 	}
-	for _, move := range m.planDrain(ctx, view, node, nil, begin) {
+	for _, move := range c.planDrain(ctx, view, node, nil, begin) {
 		names := strings.Join(shownNames(view, move.volumes), " and ")
 		if move.err != nil {
 			lines = append(lines, fmt.Sprintf("not moving %s: %v", names, move.err))
 		} else {
-			lines = append(lines, fmt.Sprintf("moving %s to %s", names, hostname(view, move.to)))
+			lines = append(lines, fmt.Sprintf("moving %s to %s", names, state.Hostname(view, move.to)))
 		}
 	}
 	return lines
@@ -100,12 +101,12 @@ func (m *Manager) MoveVolumesOff(ctx context.Context, node swarm.NodeID, by stri
 
 // CancelDrainMoves cancels the moves that a drain of a node started, unless their services have
 // stopped already.
-func (m *Manager) CancelDrainMoves(ctx context.Context, node swarm.NodeID, by string) error {
-	for _, move := range volumes.Underway(m.store.View().MovingVolumes()) {
+func (c *Controller) CancelDrainMoves(ctx context.Context, node swarm.NodeID, by string) error {
+	for _, move := range volumes.Underway(c.store.View().MovingVolumes()) {
 		if move.Node != node || !move.Drain || !move.Precopy {
 			continue
 		}
-		if err := m.cancelMove(ctx, move, by); err != nil && !errors.Is(err, store.ErrStale) {
+		if err := c.cancelMove(ctx, move, by); err != nil && !errors.Is(err, store.ErrStale) {
 			return err
 		}
 	}
@@ -114,8 +115,8 @@ func (m *Manager) CancelDrainMoves(ctx context.Context, node swarm.NodeID, by st
 
 // planDrain chooses a destination for each group of volumes that services mount on a node. A
 // destination is chosen only if accept returns nil for it. The earlier moves are those of other nodes.
-func (m *Manager) planDrain(ctx context.Context, view *store.View, node swarm.NodeID, earlier []drainMove, accept func(drainMove) error) (moves []drainMove) {
-	if record, _ := view.Node(node); record.State != swarm.NodeReady || !m.canSync(view, node) {
+func (c *Controller) planDrain(ctx context.Context, view *store.View, node swarm.NodeID, earlier []drainMove, accept func(drainMove) error) (moves []drainMove) {
+	if record, _ := view.Node(node); record.State != swarm.NodeReady || !c.CanSync(view, node) {
 		return nil
 	}
 	for _, volume := range view.VolumesOn(node) {
@@ -123,13 +124,13 @@ func (m *Manager) planDrain(ctx context.Context, view *store.View, node swarm.No
 		if !volume.Current() || view.HoldOn(volume).Operation == ownership.Move || slices.ContainsFunc(moves, planned) {
 			continue
 		}
-		services, err := m.mountingServices(ctx, view, node, volume.ID)
+		services, err := c.mountingServices(ctx, view, node, volume.ID)
 		if err != nil || len(services) == 0 { // a global service has its own volume on each node
 			continue
 		}
 		move := drainMove{volumes: []swarm.VolumeID{volume.ID}, from: node}
-		if move.err = m.describeDrainMove(ctx, view, volume, &move); move.err == nil {
-			move.to, move.err = m.chooseDestination(ctx, view, volume, move, slices.Concat(earlier, moves), accept)
+		if move.err = c.describeDrainMove(ctx, view, volume, &move); move.err == nil {
+			move.to, move.err = c.chooseDestination(ctx, view, volume, move, slices.Concat(earlier, moves), accept)
 		}
 		moves = append(moves, move)
 	}
@@ -137,10 +138,10 @@ func (m *Manager) planDrain(ctx context.Context, view *store.View, node swarm.No
 }
 
 // describeDrainMove fills in the volumes and tasks of a move, or returns why the volume must stay.
-func (m *Manager) describeDrainMove(ctx context.Context, view *store.View, volume swarm.KeptVolume, move *drainMove) error {
-	group, services, err := m.volumeGroup(ctx, view, volume.Node, volume.ID)
+func (c *Controller) describeDrainMove(ctx context.Context, view *store.View, volume swarm.KeptVolume, move *drainMove) error {
+	group, services, err := c.volumeGroup(ctx, view, volume.Node, volume.ID)
 	if err == nil {
-		err = m.checkLeftWorkTree(ctx, view, volume.ID)
+		err = c.checkLeftWorkTree(ctx, view, volume.ID)
 	}
 	if err != nil {
 		return err
@@ -154,24 +155,24 @@ func (m *Manager) describeDrainMove(ctx context.Context, view *store.View, volum
 			return fmt.Errorf("service %s/%s also writes to bind mounts on this node", service.stack, service.Name)
 		}
 	}
-	_, err = m.checkMovable(ctx, view, volumes.Move{Node: volume.Node, Volumes: group})
+	_, err = c.checkMovable(ctx, view, volumes.Move{Node: volume.Node, Volumes: group})
 	return err
 }
 
 // chooseDestination returns the first node that can take a move in addition to the earlier ones. Nodes
 // are ordered by the spread of the replicas. Among equals the standby node comes first, then the others by load.
-func (m *Manager) chooseDestination(ctx context.Context, view *store.View, volume swarm.KeptVolume, move drainMove, earlier []drainMove, accept func(drainMove) error) (swarm.NodeID, error) {
-	peers, err := m.peersOf(ctx, view, move, earlier)
+func (c *Controller) chooseDestination(ctx context.Context, view *store.View, volume swarm.KeptVolume, move drainMove, earlier []drainMove, accept func(drainMove) error) (swarm.NodeID, error) {
+	peers, err := c.peersOf(ctx, view, move, earlier)
 	if err != nil {
 		return "", err
 	}
-	load := m.placer.Load()
+	load := c.state.Placer.Load()
 	for _, other := range earlier {
 		load[other.to] += len(other.tasks)
 	}
 	load[volume.Standby.Node] = -1
 	nodes := slices.DeleteFunc(view.Nodes(), func(n swarm.Node) bool {
-		return n.ID == volume.Node || !placement.TakesTasks(n) || !m.canSync(view, n.ID)
+		return n.ID == volume.Node || !placement.TakesTasks(n) || !c.CanSync(view, n.ID)
 	})
 	slices.SortStableFunc(nodes, func(a, b swarm.Node) int { return cmp.Or(peers.compare(&a, &b), cmp.Compare(load[a.ID], load[b.ID])) })
 
@@ -188,7 +189,7 @@ func (m *Manager) chooseDestination(ctx context.Context, view *store.View, volum
 			}
 		}
 		move.to = node.ID
-		err := m.checkDestination(ctx, view, tasks, ids, node.ID, true)
+		err := c.checkDestination(ctx, view, tasks, ids, node.ID, true)
 		if err == nil {
 			err = accept(move)
 		}
@@ -198,21 +199,4 @@ func (m *Manager) chooseDestination(ctx context.Context, view *store.View, volum
 		first = cmp.Or(first, err)
 	}
 	return "", cmp.Or(crowded, first, errors.New("no other node accepts replicas"))
-}
-
-// precopyingTasks returns the tasks that a synced move stops when their volumes have been copied.
-func (s *clusterState) precopyingTasks(view *store.View) map[swarm.TaskID]bool {
-	var tasks map[swarm.TaskID]bool
-	for _, move := range volumes.Underway(view.MovingVolumes()) {
-		if !move.Synced {
-			continue
-		}
-		if tasks == nil {
-			tasks = make(map[swarm.TaskID]bool)
-		}
-		for _, task := range move.Affected(s.mountedOn(view, move.Node, move.Volumes)) {
-			tasks[task.ID] = true
-		}
-	}
-	return tasks
 }

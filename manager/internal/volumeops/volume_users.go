@@ -1,11 +1,10 @@
-package manager
+package volumeops
 
 import (
 	"context"
 	"fmt"
 	"slices"
 
-	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -13,10 +12,10 @@ import (
 
 // volumeGroup returns the volumes that must move together with the given volume, and the services
 // that mount them. Two volumes on a node must move together if one service mounts both.
-func (s *clusterState) volumeGroup(ctx context.Context, view *store.View, node swarm.NodeID, first swarm.VolumeID) (found []swarm.VolumeID, all []stackService, err error) {
+func (c *Controller) volumeGroup(ctx context.Context, view *store.View, node swarm.NodeID, first swarm.VolumeID) (found []swarm.VolumeID, all []stackService, err error) {
 	found = []swarm.VolumeID{first}
 	for i := 0; i < len(found); i++ {
-		services, err := s.mountingServices(ctx, view, node, found[i])
+		services, err := c.mountingServices(ctx, view, node, found[i])
 		if err != nil {
 			return nil, nil, err
 		}
@@ -54,12 +53,12 @@ type stackService struct {
 // mountingServices returns the services that mount a volume on the given node. Services of the
 // volume's own stack always count. Services of other stacks count only if they have a live task on
 // that node.
-func (s *clusterState) mountingServices(ctx context.Context, view *store.View, node swarm.NodeID, id swarm.VolumeID) ([]stackService, error) {
+func (c *Controller) mountingServices(ctx context.Context, view *store.View, node swarm.NodeID, id swarm.VolumeID) ([]stackService, error) {
 	var all []stackService
 	name := view.VolumeOwner(id)
 	if record, found := view.Stack(name); found {
 		for _, digest := range []swarm.Digest{record.Accepted.Content, record.Healthy.Content} {
-			stack, err := s.content(ctx, digest)
+			stack, err := c.state.Content(ctx, digest)
 			if err != nil {
 				return nil, err
 			}
@@ -72,7 +71,7 @@ func (s *clusterState) mountingServices(ctx context.Context, view *store.View, n
 		}
 	}
 	for _, task := range view.TasksOn(node) {
-		if service, found := s.serviceOfTask(view, task); found && task.Status.State.Live() {
+		if service, found := c.state.ServiceOfTask(view, task); found && task.Status.State.Live() {
 			all = append(all, stackService{task.Service.Stack(), service})
 		}
 	}
@@ -88,29 +87,4 @@ func (s *clusterState) mountingServices(ctx context.Context, view *store.View, n
 		mounting = append(mounting, service)
 	}
 	return mounting, nil
-}
-
-// mountedOn returns the live tasks on node that mount any of the volumes.
-func (s *clusterState) mountedOn(view *store.View, node swarm.NodeID, ids []swarm.VolumeID) []swarm.Task {
-	var users []swarm.Task
-	for _, task := range view.TasksOn(node) {
-		mounts := func(id swarm.VolumeID) bool { return slices.Contains(ids, id) }
-		if task.Status.State.Live() && !task.ForRestore() && slices.ContainsFunc(s.mountedBy(view, task), mounts) {
-			users = append(users, task)
-		}
-	}
-	return users
-}
-
-// mountedBy returns the volumes that a task mounts, even if the task no longer matches the current
-// spec of its service.
-func (s *clusterState) mountedBy(view *store.View, task swarm.Task) []swarm.VolumeID {
-	service, found := s.serviceOfTask(view, task)
-	if !found {
-		var err error
-		if service.Task, err = s.specOf(context.Background(), task); err != nil { // safe to ignore: the node refuses to copy a volume that is in use
-			return nil
-		}
-	}
-	return ownership.Mounted(task.ID.VolumeStack(task.Service), service.Task)
 }

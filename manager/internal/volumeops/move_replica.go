@@ -1,4 +1,4 @@
-package manager
+package volumeops
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/quorum"
 	"github.com/gitswarm/gitswarm/manager/internal/disruption"
+	"github.com/gitswarm/gitswarm/manager/internal/state"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -15,31 +16,31 @@ import (
 
 // MoveSlot is like MoveVolume for the data of one replica. If other replicas use the same copy, it is
 // split: they stay, and the replica gets a copy of its own on the other node.
-func (m *Manager) MoveSlot(ctx context.Context, id swarm.VolumeID, slot int, from, to swarm.NodeID, by string) ([]swarm.VolumeID, error) {
-	moved, err := m.beginMove(ctx, id, slot, from, to, by)
+func (c *Controller) MoveSlot(ctx context.Context, id swarm.VolumeID, slot int, from, to swarm.NodeID, by string) ([]swarm.VolumeID, error) {
+	moved, err := c.beginMove(ctx, id, slot, from, to, by)
 	if err != nil {
-		return nil, fmt.Errorf("move volume %s: %w", m.store.View().VolumeName(id).Shown(), err)
+		return nil, fmt.Errorf("move volume %s: %w", c.store.View().VolumeName(id).Shown(), err)
 	}
 	return moved, nil
 }
 
 // splitSlots returns VolumeMove.Slots for moving a slot's data off a node. It is empty if no other slot
 // has data in the group's copies, or if slot is 0.
-func (s *clusterState) splitSlots(ctx context.Context, view *store.View, node swarm.NodeID, group []swarm.VolumeID, slot int) (swarm.SlotSet, error) {
+func (c *Controller) splitSlots(ctx context.Context, view *store.View, node swarm.NodeID, group []swarm.VolumeID, slot int) (swarm.SlotSet, error) {
 	own := swarm.NewSlotSet(slot)
 	others := func(v swarm.KeptVolume) bool { return slices.Contains(group, v.ID) && v.Slots.Without(own) != "" }
 	if slot == 0 || !slices.ContainsFunc(view.VolumesOn(node), others) {
 		return "", nil
 	}
 	for _, id := range group {
-		stackView, _, err := s.viewStack(ctx, view, view.VolumeOwner(id))
+		stackView, _, err := c.state.ViewStack(ctx, view, view.VolumeOwner(id))
 		if err != nil {
 			return "", err
 		}
 		foreign := func(t swarm.Task) bool { return t.Service.Stack() != stackView.Record.Name }
-		if !placement.BelongsToSlots(stackView, id) || slices.ContainsFunc(s.mountedOn(view, node, []swarm.VolumeID{id}), foreign) {
+		if !placement.BelongsToSlots(stackView, id) || slices.ContainsFunc(c.state.MountedOn(view, node, []swarm.VolumeID{id}), foreign) {
 			return "", fmt.Errorf("other services use the same files in %[1]s, so one replica cannot take them along; move them all with `gitswarm volume move %[1]s NODE --from %[2]s`",
-				view.VolumeName(id).Shown(), hostname(view, node))
+				view.VolumeName(id).Shown(), state.Hostname(view, node))
 		}
 	}
 	return own, nil
@@ -49,9 +50,9 @@ var errCannotSplit = errors.New("other replicas use the same copy, and a node ru
 
 // checkOneMember returns an error if the tasks, which a move stops together, include several serving
 // members of a quorum group.
-func (s *clusterState) checkOneMember(ctx context.Context, view *store.View, tasks []swarm.Task) error {
+func (c *Controller) checkOneMember(ctx context.Context, view *store.View, tasks []swarm.Task) error {
 	for i, task := range tasks {
-		stack, err := disruption.Load(ctx, view, s.content, task.Service.Stack())
+		stack, err := disruption.Load(ctx, view, c.state.Content, task.Service.Stack())
 		if err != nil {
 			return err
 		}

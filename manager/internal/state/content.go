@@ -1,0 +1,101 @@
+package state
+
+import (
+	"context"
+
+	"github.com/gitswarm/gitswarm/internal/util/codec"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// contentCacheSize is the number of decoded stack definitions to cache. It is enough for the
+// accepted and the last healthy revision of 2,000 stacks, which is more than one scheduling pass
+// reads.
+const contentCacheSize = 4000
+
+// ShareContents makes s use the content cache of another Cluster with the same blobs. Call it before s is used.
+func (s *Cluster) ShareContents(other *Cluster) { s.contents = other.contents }
+
+// Content returns the rendered stack with the given digest, or nil if digest is empty. Content is
+// immutable, so decoded stacks are cached.
+func (s *Cluster) Content(ctx context.Context, digest swarm.Digest) (*swarm.Stack, error) {
+	if digest == "" {
+		return nil, nil
+	}
+	if stack, cached := s.contents.Get(digest); cached {
+		return stack, nil
+	}
+	data, err := s.blobs.Get(ctx, digest)
+	if err != nil {
+		return nil, err
+	}
+	stack := new(swarm.Stack)
+	if err := codec.Decode(data, stack); err != nil {
+		return nil, err
+	}
+	s.contents.Add(digest, stack)
+	return stack, nil
+}
+
+// Put encodes v and stores it as a blob.
+func (s *Cluster) Put(ctx context.Context, v any) (swarm.Digest, error) {
+	data, err := codec.Encode(v)
+	if err != nil {
+		return "", err
+	}
+	return s.blobs.Put(ctx, data)
+}
+
+// AcceptedStacks returns the accepted content of every stack, skipping any that cannot be read.
+func (s *Cluster) AcceptedStacks(view *store.View) (stacks []*swarm.Stack) {
+	for _, record := range view.Stacks() {
+		stack, err := s.Content(context.Background(), record.Accepted.Content)
+		if err == nil && stack != nil && !record.Removing {
+			stacks = append(stacks, stack)
+		}
+	}
+	return stacks
+}
+
+// ServiceOfTask returns the service that task was created from.
+func (s *Cluster) ServiceOfTask(view *store.View, task swarm.Task) (swarm.Service, bool) {
+	record, found := view.Stack(task.Service.Stack())
+	if !found {
+		return swarm.Service{}, false
+	}
+	name, spec := task.Service.Name(), task.Spec
+	if task.IsPreStart() {
+		name = task.Run.Step
+	} else if task.Run != nil {
+		spec = task.Run.Of
+	}
+	for _, digest := range []swarm.Digest{record.Accepted.Content, record.Healthy.Content} {
+		stack, err := s.Content(context.Background(), digest)
+		if err != nil {
+			continue
+		}
+		if service, ok := stack.Service(name); ok && service.Spec == spec {
+			return service, true
+		}
+	}
+	return swarm.Service{}, false
+}
+
+// SpecOf returns the spec that a task runs with.
+func (s *Cluster) SpecOf(ctx context.Context, task swarm.Task) (spec swarm.TaskSpec, err error) {
+	data, err := s.blobs.Get(ctx, task.Spec)
+	if err == nil {
+		err = codec.Decode(data, &spec)
+	}
+	return spec, err
+}
+
+// claimsOf computes the resources and ports that a task reserves from its service's definition.
+// This is needed for tasks created by builds that did not store Task.Claims.
+func (s *Cluster) claimsOf(view *store.View, task swarm.Task) *swarm.Claims {
+	service, found := s.ServiceOfTask(view, task)
+	if !found {
+		return nil
+	}
+	return &swarm.Claims{Resources: service.Reservations, Ports: service.Task.HostPorts}
+}
