@@ -133,7 +133,7 @@ func (r *renderer) write(ctx context.Context, p *proposal, command store.Command
 		r.markKeepsSpread(accept, p.candidates)
 		accept.LogKeys = r.store.Speaks(swarm.ConditionsLevel)
 	}
-	_, err := r.store.Propose(ctx, command)
+	_, err := r.store.Propose(ctx, r.store.Recorded(command))
 	return err
 }
 

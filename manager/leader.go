@@ -96,7 +96,7 @@ func (a *accepter) accept(ctx context.Context, answer gitsync.Report) error {
 	began := a.now()
 	found, err := a.find(source, answer.Commit)
 	if _, ok := errors.AsType[*gitsync.ListingError](err); ok {
-		return a.recordRefusal(ctx, source, answer.Commit.Revision, err.Error())
+		return a.recordRefusal(ctx, source, answer.Commit, err.Error())
 	}
 	if err != nil {
 		return a.recordProblem(ctx, source, err.Error())
@@ -120,7 +120,7 @@ func (a *accepter) accept(ctx context.Context, answer gitsync.Report) error {
 
 	postponed := commit.postponeVariables(before)
 	if accept, changed := commit.acceptance(source, answer.At, began); changed {
-		if err := a.write(ctx, &commit.proposal, store.Command{AcceptStacks: accept}); err != nil {
+		if err := a.write(ctx, &commit.proposal, store.Command{AcceptStacks: accept, Change: describeCommit(answer.Commit)}); err != nil {
 			return fmt.Errorf("accept %s: %w", answer.Commit.Revision, err)
 		}
 		a.log.Info("commit accepted", "source", source.ID, "revision", commit.revision, "stacks", len(commit.candidates), "took", a.now().Sub(began))

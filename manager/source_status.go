@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/gitsync"
+	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -96,15 +97,25 @@ const maxRefused = 20
 const refusalLevel = 15
 
 // recordRefusal records that an entire commit is rejected because its stacks cannot be listed.
-func (a *accepter) recordRefusal(ctx context.Context, source swarm.Source, revision swarm.Revision, reason string) error {
-	status := source.Status
+func (a *accepter) recordRefusal(ctx context.Context, source swarm.Source, commit *gitsync.Commit, reason string) error {
+	status, revision := source.Status, commit.Revision
 	if status.Problem == reason && (status.RefusedReason == reason || !a.store.Speaks(refusalLevel)) {
 		return nil
 	}
 	refused := append(without(status.Refused, revision), revision)
 	status.Refused, status.RefusedReason = refused[max(0, len(refused)-maxRefused):], reason
 	status.Problem, status.Since = problemSince(status, reason, a.now())
-	return a.propose(ctx, store.Command{SawSource: &store.SawSource{Source: source.ID, Status: status}})
+	command := store.Command{SawSource: &store.SawSource{Source: source.ID, Status: status}}
+	if source.Status.RefusedReason != reason { // which names the commit
+		command.Change = describeCommit(commit)
+		command = a.store.Recorded(command)
+	}
+	return a.propose(ctx, command)
+}
+
+// describeCommit returns what the record of a commit says about it.
+func describeCommit(commit *gitsync.Commit) *changelog.Request {
+	return &changelog.Request{Author: changelog.Bounded(commit.Author), Summary: changelog.Bounded(commit.Subject)}
 }
 
 func without(revisions []swarm.Revision, revision swarm.Revision) []swarm.Revision {

@@ -76,7 +76,7 @@ func (m *Manager) putVariables(ctx context.Context, name swarm.StackName, reques
 	if put.Summary = next.Summary; request.Preview {
 		put.Summary += " for previews"
 	}
-	return put.Summary, m.propose(ctx, store.Command{By: by, PutVariables: &put})
+	return put.Summary, m.propose(ctx, m.store.Recorded(store.Command{By: by, PutVariables: &put}))
 }
 
 func (m *Manager) nextVariables(ctx context.Context, record swarm.StackRecord, current variables.Set, request control.VariablesRequest, by string) (variables.Set, error) {

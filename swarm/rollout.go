@@ -86,6 +86,8 @@ type Problem struct {
 	Refuse []Finding   `cbor:"4,keyasint,omitempty"`  // file and line of each refusal
 	Plan   string      `cbor:"5,keyasint,omitempty"`  // what `approve` takes, for ProblemApproval
 
+	Risks []Risk `cbor:"360,keyasint,omitempty" json:",omitempty"` // for ProblemApproval
+
 	Builds []string `cbor:"215,keyasint,omitempty"` // IDs, for ProblemBuilding and ProblemBuildFailed
 
 	// Volumes are those that a refused commit refers to, as far as it could be read. For an approval, they

@@ -48,7 +48,11 @@ func stage(db *memdb.MemDB, index uint64, c Command) (*memdb.Txn, marks, error) 
 	}
 	ch := &change{txn: txn, tasks: tasksIn(txn).copy(), meta: m, index: index, now: m.Now, by: c.By, marks: newMarks()}
 
-	if err := ch.command(c); err != nil {
+	err := ch.command(c)
+	if err == nil {
+		err = ch.trackChanges(&View{txn: db.Txn(false)}, c)
+	}
+	if err != nil {
 		txn.Abort()
 		txn = db.Txn(true)
 		put(txn, tableMeta, m)
@@ -69,6 +73,8 @@ func (ch *change) command(c Command) error {
 		return ch.sawSource(c.SawSource.Source, c.SawSource.Status)
 	case c.AcceptStacks != nil:
 		return ch.acceptStacks(*c.AcceptStacks)
+	case c.SettleChange != nil:
+		return ch.settleChange(*c.SettleChange)
 	case c.UpdateBuilds != nil:
 		return ch.updateBuilds(*c.UpdateBuilds)
 	case c.Decide != nil:

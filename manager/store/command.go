@@ -3,10 +3,11 @@ package store
 import (
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// Command is one entry of the raft log: exactly one of its pointers is set.
+// Command is one entry of the raft log: exactly one of its pointers is set, apart from Change.
 // Apply writes the values it carries and decides nothing.
 type Command struct {
 	At time.Time `cbor:"1,keyasint,omitzero"`  // the cluster's time becomes max(last, At); Propose sets it unless it is
@@ -14,6 +15,11 @@ type Command struct {
 
 	// Term, if set, is the only Raft term in which the command may be proposed, by that term's leader.
 	Term uint64 `cbor:"3,keyasint,omitempty"`
+
+	// Change accompanies a command that is recorded as a change; see Store.Recorded.
+	Change *changelog.Request `cbor:"360,keyasint,omitempty"`
+
+	SettleChange *changelog.Settlement `cbor:"361,keyasint,omitempty"` // the leader
 
 	PutSource    *swarm.Source      `cbor:"10,keyasint,omitempty"` // operator
 	RemoveSource *swarm.SourceID    `cbor:"11,keyasint,omitempty"` // operator

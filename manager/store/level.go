@@ -93,6 +93,8 @@ func (c Command) spares(field string) bool {
 		return true
 	case fieldOf[Operate]("PastBlocked"): // the variables then stay as they are
 		return true
+	case fieldOf[swarm.Problem]("Risks"): // the plan is then stored like one of an earlier release
+		return true
 	case fieldOf[swarm.Problem]("Volumes"): // a refused commit then protects only its own stack's volumes
 		return true
 	case fieldOf[swarm.SourceStatus]("Refused"), fieldOf[swarm.SourceStatus]("RefusedReason"): // a wait for such a commit times out instead

@@ -328,6 +328,12 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.Task]("Restarts"):          swarm.ConditionsLevel,
 		fieldOf[swarm.TaskStatus]("LastOOMKill"): swarm.ConditionsLevel,
 
+		fieldOf[Command]("Change"):       swarm.ChangeLevel,
+		fieldOf[Command]("SettleChange"): swarm.ChangeLevel,
+		fieldOf[swarm.Problem]("Risks"):  swarm.ChangeLevel,
+		fieldOf[meta]("Changes"):         swarm.ChangeLevel,
+		fieldOf[row]("Change"):           swarm.ChangeLevel,
+
 		// These are only in snapshots.
 		fieldOf[meta]("Audits"):                        swarm.VariablesLevel,
 		fieldOf[row]("Registry"):                       8,

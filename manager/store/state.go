@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/go-memdb"
 
+	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/kv"
 	"github.com/gitswarm/gitswarm/internal/util/codec"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -55,6 +56,8 @@ type row struct {
 
 	Receiver *swarm.Receiver `cbor:"170,keyasint,omitempty"`
 	Told     *swarm.Told     `cbor:"172,keyasint,omitempty"`
+
+	Change *changelog.Change `cbor:"360,keyasint,omitempty"`
 
 	KV *kv.Record `cbor:"300,keyasint,omitempty"`
 }
@@ -104,6 +107,7 @@ func writeState(to io.Writer, txn *memdb.Txn) error {
 	writeTable(w, txn, tableTold, func(v *swarm.Told) row { return row{Told: v} })
 	writeTable(w, txn, tableBackupTargets, func(v *swarm.BackupTarget) row { return row{BackupTarget: v} })
 	writeTable(w, txn, tableStateBackups, func(v *swarm.StateBackup) row { return row{StateBackup: v} })
+	writeTable(w, txn, tableChanges, func(v *changelog.Change) row { return row{Change: v} })
 	for keyspace := range each[kv.Keyspace](txn, tableKeyspaces, byID) {
 		for record := range keyspace.Records() {
 			w.row(row{KV: &record})
@@ -348,6 +352,8 @@ func (r row) put(txn *memdb.Txn, tasks *tasks) error {
 		return txn.Insert(tableReceivers, r.Receiver)
 	case r.Told != nil:
 		return txn.Insert(tableTold, r.Told)
+	case r.Change != nil:
+		return insertChange(txn, *r.Change)
 	case r.KV != nil:
 		return loadKV(txn, *r.KV)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/go-memdb"
 
+	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/kv"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -68,6 +69,8 @@ type meta struct {
 	Cluster string    `cbor:"3,keyasint,omitempty"`   // random; the first Lead gives it
 	Events  uint64    `cbor:"4,keyasint,omitempty"`   // how many there have ever been
 	Audits  uint64    `cbor:"285,keyasint,omitempty"` // likewise
+
+	Changes changelog.ID `cbor:"360,keyasint,omitempty"` // the newest
 }
 
 // grants is the row of all grants.
@@ -124,6 +127,7 @@ func schema() *memdb.DBSchema {
 	table(s, tableKeyspaces, key[kv.Keyspace]{func(v *kv.Keyspace) string { return string(v.Stack) }})
 	table(s, tableAudit, key[numbered]{func(v *numbered) string { return eventKey(v.Number) }})
 	table(s, tableEvents, key[numbered]{func(v *numbered) string { return eventKey(v.Number) }})
+	addChangeTables(s)
 
 	stacks := table(s, tableStacks, key[swarm.StackRecord]{func(v *swarm.StackRecord) string { return string(v.Name) }})
 	further(stacks, byPreview, key[swarm.StackRecord]{func(v *swarm.StackRecord) string {

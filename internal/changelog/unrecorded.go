@@ -1,0 +1,69 @@
+package changelog
+
+import (
+	"slices"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// Unrecorded returns a part for what a stack has begun to do between two states, unless one of its open
+// parts covers that. Thus nothing is deployed without a record. Examples are a refused commit that a grant
+// admits, a commit that has waited since before an upgrade, and a rollout that is retried after an outage.
+func Unrecorded(before, after swarm.StackRecord, open []Part) (Kind, *Part) {
+	covered := func(covers func(Part) bool) bool {
+		return slices.ContainsFunc(open, func(p Part) bool { return p.State.Outcome != Superseded && covers(p) })
+	}
+	part := &Part{Stack: after.Name, To: after.Head}
+	switch {
+	case after.Name == "":
+	case after.Removing:
+		if part.Removes = true; !before.Removing && !covered(func(p Part) bool { return p.Removes }) {
+			return kindOfRemoval(after), part
+		}
+	case after.Accepted.Content != before.Accepted.Content:
+		if !covered(func(p Part) bool { return p.Accepted() && p.To.Content == after.Accepted.Content }) {
+			kind := kindOf(before, after, after.Accepted)
+			part.Accept(kind, after)
+			return kind, part
+		}
+	case after.Rollout.ID != before.Rollout.ID:
+		if !covered(func(p Part) bool { return p.Rollout == after.Rollout.ID }) {
+			part.To, part.FirstRollout = after.Rollout.To, after.Rollout.ID
+			if part.To.Content == before.Healthy.Content {
+				return Repair, part
+			}
+			return Retry, part
+		}
+	case isUnderWay(after.Problem) && !isUnderWay(before.Problem), before.Problem != nil && after.Problem == nil:
+		if !covered(func(p Part) bool { return len(p.Services) == 0 && p.To.Revision == after.Head.Revision }) {
+			part.Removes = after.Head.Content == ""
+			return kindOf(before, after, after.Head), part
+		}
+	}
+	return "", nil
+}
+
+// isUnderWay reports whether a revision with this problem, which may be nil, is expected to be deployed.
+func isUnderWay(problem *swarm.Problem) bool {
+	kinds := []swarm.ProblemKind{swarm.ProblemApproval, swarm.ProblemBuilding, swarm.ProblemHeld}
+	return problem != nil && slices.Contains(kinds, problem.Kind)
+}
+
+func kindOf(before, after swarm.StackRecord, to swarm.Rendered) Kind {
+	switch {
+	case to.Revision == before.Accepted.Revision, to.Revision == before.Healthy.Revision:
+		return Redeploy
+	case after.Preview != nil:
+		return Preview
+	case after.Applied != nil:
+		return Apply
+	}
+	return Commit
+}
+
+func kindOfRemoval(stack swarm.StackRecord) Kind {
+	if stack.Preview != nil || stack.Applied != nil || stack.Head.Revision == "" {
+		return Remove
+	}
+	return Commit
+}
