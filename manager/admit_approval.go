@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/manager/internal/guard"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -83,9 +84,9 @@ func (p *proposal) inheritsFromRemoved(c *candidate) bool {
 
 // takesOver reports whether a candidate starts to write data of another stack, which may be nil.
 func (c *candidate) takesOver(other *swarm.Stack) bool {
-	return slices.ContainsFunc(newWriters(c.before, c.stack), func(w writer) bool {
-		return slices.ContainsFunc(writersOf(other), func(former writer) bool {
-			return len(w.Shared(former.Writer)) > 0 || w.service.Name == former.service.Name
+	return slices.ContainsFunc(guard.NewWriters(c.before, c.stack), func(w guard.Writer) bool {
+		return slices.ContainsFunc(guard.WritersOf(other), func(former guard.Writer) bool {
+			return len(w.Shared(former.Writer)) > 0 || w.Service.Name == former.Service.Name
 		})
 	})
 }

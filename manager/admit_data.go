@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gitswarm/gitswarm/manager/internal/guard"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/policy"
@@ -73,21 +74,21 @@ func (r *renderer) guardData(ctx context.Context, p *proposal) (err error) {
 // strandedDirectory explains why a service that takes over a host directory from another stack may not find
 // its data, and names the node that has it. Within a stack, the scheduler follows the former service.
 func (p *proposal) strandedDirectory(c *candidate, future func() futureWriters) (reason, node string) {
-	for _, w := range newWriters(c.healthy, c.stack) {
-		for _, mount := range w.service.DataDirectories() {
+	for _, w := range guard.NewWriters(c.healthy, c.stack) {
+		for _, mount := range w.Service.DataDirectories() {
 			same := func(m swarm.Mount) bool { return m.Source == mount.Source }
 			for _, former := range future().leaving {
 				if former.Stack == w.Stack || len(w.Shared(former.Writer)) == 0 {
 					continue
 				}
 				tasks := p.view.Tasks(former.Stack)
-				at := slices.IndexFunc(tasks, func(t swarm.Task) bool { return t.Service == former.id() && !t.Status.Healthy.IsZero() })
-				if at < 0 || !slices.ContainsFunc(former.service.DataDirectories(), same) {
+				at := slices.IndexFunc(tasks, func(t swarm.Task) bool { return t.Service == former.ID() && !t.Status.Healthy.IsZero() })
+				if at < 0 || !slices.ContainsFunc(former.Service.DataDirectories(), same) {
 					continue
 				}
-				if slices.ContainsFunc(p.view.Nodes(), func(n swarm.Node) bool { return n.ID != tasks[at].Node && w.service.Fits(&n) }) {
+				if slices.ContainsFunc(p.view.Nodes(), func(n swarm.Node) bool { return n.ID != tasks[at].Node && w.Service.Fits(&n) }) {
 					node = hostname(p.view, tasks[at].Node)
-					return fmt.Sprintf("%s may start on another node than %s, which has the data of %s in the host directory %s", w.service.Name, node, former.id(), mount.Source), node
+					return fmt.Sprintf("%s may start on another node than %s, which has the data of %s in the host directory %s", w.Service.Name, node, former.ID(), mount.Source), node
 				}
 			}
 		}
@@ -101,21 +102,21 @@ func (c *candidate) displacedData(view *store.View, future func() futureWriters)
 	if !c.proceeds() {
 		return ""
 	}
-	for _, former := range abandonedWriters(c.before, c.stack) {
-		if _, stays := c.stack.Service(former.service.Name); stays {
+	for _, former := range guard.AbandonedWriters(c.before, c.stack) {
+		if _, stays := c.stack.Service(former.Service.Name); stays {
 			continue
 		}
 		at := slices.IndexFunc(c.stack.Services, func(s swarm.Service) bool {
 			_, existed := c.before.Service(s.Name)
-			return !existed && slices.ContainsFunc(s.Task.Mounts, func(m swarm.Mount) bool { return former.mayKeepDataAt(m.Target) })
+			return !existed && slices.ContainsFunc(s.Task.Mounts, func(m swarm.Mount) bool { return former.MayKeepDataAt(m.Target) })
 		})
 		if at < 0 {
 			continue
 		}
 		for _, heir := range future().arriving {
-			if shared := heir.Shared(former.Writer); len(shared) > 0 && heir.service.Name != former.service.Name {
+			if shared := heir.Shared(former.Writer); len(shared) > 0 && heir.Service.Name != former.Service.Name {
 				return fmt.Sprintf("%s would start without the data of %s in %s, which %s takes over", c.stack.Services[at].Name,
-					former.service.Name, view.VolumeName(swarm.VolumeID(shared[0].WrittenData(heir.Stack))).Shown(), heir.id())
+					former.Service.Name, view.VolumeName(swarm.VolumeID(shared[0].WrittenData(heir.Stack))).Shown(), heir.ID())
 			}
 		}
 	}
@@ -128,14 +129,14 @@ func (c *candidate) forgottenDirectory(view *store.View) string {
 	if !c.switches {
 		return ""
 	}
-	for _, w := range newWriters(c.before, c.stack) {
-		dirs := w.service.DataDirectories()
-		if len(dirs) == 0 || len(w.service.DataPaths()) == 0 || writes(c.before, dirs[0].WrittenData(w.Stack)) {
+	for _, w := range guard.NewWriters(c.before, c.stack) {
+		dirs := w.Service.DataDirectories()
+		if len(dirs) == 0 || len(w.Service.DataPaths()) == 0 || guard.Writes(c.before, dirs[0].WrittenData(w.Stack)) {
 			continue
 		}
-		known := slices.ContainsFunc(view.Tasks(w.Stack), func(t swarm.Task) bool { return t.Service == w.id() && t.Node != "" })
-		if fitting := slices.DeleteFunc(view.Nodes(), func(n swarm.Node) bool { return !w.service.Fits(&n) }); !known && len(fitting) > 1 {
-			return fmt.Sprintf("%s may start on a node that does not have its data in the host directory %s", w.service.Name, dirs[0].Source)
+		known := slices.ContainsFunc(view.Tasks(w.Stack), func(t swarm.Task) bool { return t.Service == w.ID() && t.Node != "" })
+		if fitting := slices.DeleteFunc(view.Nodes(), func(n swarm.Node) bool { return !w.Service.Fits(&n) }); !known && len(fitting) > 1 {
+			return fmt.Sprintf("%s may start on a node that does not have its data in the host directory %s", w.Service.Name, dirs[0].Source)
 		}
 	}
 	return ""
@@ -163,13 +164,13 @@ func (c *candidate) running(view *store.View) *swarm.Stack {
 // a rollback that adds no service in its place: the newest commit still has the service.
 func (c *candidate) continues(mount swarm.Mount, future func() futureWriters) bool {
 	data := mount.WrittenData(c.found.Name)
-	mounts := func(w writer, same func(swarm.Mount) bool) bool {
+	mounts := func(w guard.Writer, same func(swarm.Mount) bool) bool {
 		return slices.ContainsFunc(w.Spec.Mounts, func(m swarm.Mount) bool { return m.Target == mount.Target && same(m) })
 	}
 	if c.switches && c.head.Revision != c.record.Head.Revision {
-		return !slices.ContainsFunc(newWriters(c.before, c.stack), func(w writer) bool { return mounts(w, func(swarm.Mount) bool { return true }) })
+		return !slices.ContainsFunc(guard.NewWriters(c.before, c.stack), func(w guard.Writer) bool { return mounts(w, func(swarm.Mount) bool { return true }) })
 	}
-	return slices.ContainsFunc(future().arriving, func(w writer) bool {
+	return slices.ContainsFunc(future().arriving, func(w guard.Writer) bool {
 		return w.Stack != c.found.Name && mounts(w, func(m swarm.Mount) bool { return m.WrittenData(w.Stack) == data && m.Subpath == mount.Subpath })
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/gitswarm/gitswarm/internal/util/codec"
+	"github.com/gitswarm/gitswarm/manager/internal/guard"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/reconciler"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -18,11 +19,11 @@ func (s *clusterState) formerWriters(ctx context.Context, view *store.View, stac
 	if stack.Record.Accepted.Content == stack.Record.Healthy.Content {
 		return nil, nil
 	}
-	added := newWriters(stack.Healthy, stack.Accepted)
+	added := guard.NewWriters(stack.Healthy, stack.Accepted)
 	if len(added) == 0 {
 		return nil, nil
 	}
-	reused := slices.ContainsFunc(added, func(w writer) bool {
+	reused := slices.ContainsFunc(added, func(w guard.Writer) bool {
 		return slices.ContainsFunc(w.Spec.Mounts, func(m swarm.Mount) bool { return len(view.CopiesOf(swarm.VolumeID(m.WrittenData(w.Stack)))) > 0 })
 	})
 	for record := range view.EachStack() {
@@ -47,7 +48,7 @@ func (s *clusterState) formerWriters(ctx context.Context, view *store.View, stac
 		if err != nil {
 			return nil, err
 		}
-		leaving = slices.DeleteFunc(leaving, func(w writer) bool { return isRetired(view, *record, healthy, w.service) })
+		leaving = slices.DeleteFunc(leaving, func(w guard.Writer) bool { return isRetired(view, *record, healthy, w.Service) })
 		superseded, err := s.supersededWriters(ctx, view, *record, healthy)
 		if err != nil {
 			return nil, err
@@ -55,7 +56,7 @@ func (s *clusterState) formerWriters(ctx context.Context, view *store.View, stac
 		leaving = append(leaving, superseded...)
 		for _, w := range added {
 			for _, former := range leaving {
-				_, sameDatabase := w.Conflict(former.Writer, w.service.DataPaths())
+				_, sameDatabase := w.Conflict(former.Writer, w.Service.DataPaths())
 				if shared := w.Shared(former.Writer); len(shared) > 0 && (!unknown || changes(record.Accepted) || sameDatabase) {
 					reasons = append(reasons, awaitsRemoval(view, w, former, shared[0]))
 				}
@@ -66,19 +67,19 @@ func (s *clusterState) formerWriters(ctx context.Context, view *store.View, stac
 	return slices.Compact(reasons), nil
 }
 
-func awaitsRemoval(view *store.View, w, former writer, mount swarm.Mount) string {
+func awaitsRemoval(view *store.View, w, former guard.Writer, mount swarm.Mount) string {
 	return fmt.Sprintf("%s takes over %s from %s, which has not been removed yet. Run `gitswarm status %s` for details",
-		w.service.Name, view.VolumeName(swarm.VolumeID(mount.WrittenData(w.Stack))).Shown(), former.id(), former.Stack)
+		w.Service.Name, view.VolumeName(swarm.VolumeID(mount.WrittenData(w.Stack))).Shown(), former.ID(), former.Stack)
 }
 
 // stayingRivals returns a reason to wait for each added writer whose database a stack still runs on the
 // same volume. That stack was about to give it up at admission, but a later commit may have kept it.
-func (s *clusterState) stayingRivals(ctx context.Context, view *store.View, record swarm.StackRecord, added []writer) (reasons []string, err error) {
+func (s *clusterState) stayingRivals(ctx context.Context, view *store.View, record swarm.StackRecord, added []guard.Writer) (reasons []string, err error) {
 	healthy, err := s.content(ctx, record.Healthy.Content)
-	for _, rival := range writersOf(healthy) {
+	for _, rival := range guard.WritersOf(healthy) {
 		for _, w := range added {
-			mount, same := w.Conflict(rival.Writer, w.service.DataPaths())
-			if same && mount.Kind == swarm.MountVolume && !isRetired(view, record, healthy, rival.service) {
+			mount, same := w.Conflict(rival.Writer, w.Service.DataPaths())
+			if same && mount.Kind == swarm.MountVolume && !isRetired(view, record, healthy, rival.Service) {
 				reasons = append(reasons, awaitsRemoval(view, w, rival, mount))
 			}
 		}
@@ -88,19 +89,19 @@ func (s *clusterState) stayingRivals(ctx context.Context, view *store.View, reco
 
 // leavingWriters returns the writers of a stack's healthy revision with only the mounts whose data its
 // newest commit or its accepted revision no longer writes.
-func (s *clusterState) leavingWriters(ctx context.Context, record swarm.StackRecord, removal bool) ([]writer, error) {
+func (s *clusterState) leavingWriters(ctx context.Context, record swarm.StackRecord, removal bool) ([]guard.Writer, error) {
 	healthy, err := s.content(ctx, record.Healthy.Content)
 	if err != nil || removal {
-		return writersOf(healthy), err
+		return guard.WritersOf(healthy), err
 	}
-	var leaving []writer
+	var leaving []guard.Writer
 	for _, content := range slices.Compact([]swarm.Digest{record.Head.Content, record.Accepted.Content}) {
 		next, err := s.content(ctx, content)
 		if err != nil {
 			return nil, err
 		}
 		if next != nil {
-			leaving = append(leaving, abandonedWriters(healthy, next)...)
+			leaving = append(leaving, guard.AbandonedWriters(healthy, next)...)
 		}
 	}
 	return leaving, nil
@@ -108,7 +109,7 @@ func (s *clusterState) leavingWriters(ctx context.Context, record swarm.StackRec
 
 // supersededWriters returns the writers that still run from a stack's superseded rollouts, with only
 // the mounts whose data its accepted revision does not write.
-func (s *clusterState) supersededWriters(ctx context.Context, view *store.View, record swarm.StackRecord, healthy *swarm.Stack) ([]writer, error) {
+func (s *clusterState) supersededWriters(ctx context.Context, view *store.View, record swarm.StackRecord, healthy *swarm.Stack) ([]guard.Writer, error) {
 	accepted, err := s.content(ctx, record.Accepted.Content)
 	if err != nil {
 		return nil, err
@@ -130,5 +131,5 @@ func (s *clusterState) supersededWriters(ctx context.Context, view *store.View, 
 		}
 		running.Services = append(running.Services, service)
 	}
-	return abandonedWriters(running, accepted), nil
+	return guard.AbandonedWriters(running, accepted), nil
 }

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/manager/internal/guard"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/reconciler"
@@ -38,27 +39,27 @@ func withoutRetiredWriters(view *store.View, stack reconciler.View) reconciler.V
 	if stack.Record.Removing || stack.Record.Stop.At.IsZero() {
 		return stack
 	}
-	for _, w := range writersOf(stack.Healthy) {
-		if !isRetired(view, stack.Record, stack.Healthy, w.service) {
+	for _, w := range guard.WritersOf(stack.Healthy) {
+		if !isRetired(view, stack.Record, stack.Healthy, w.Service) {
 			continue
 		}
 		stack.Healthy, stack.Accepted = withoutReplicas(stack.Healthy, w), withoutReplicas(stack.Accepted, w)
-		stack.Tasks = slices.DeleteFunc(slices.Clone(stack.Tasks), func(t swarm.Task) bool { return isTaskOf(t, w.service) })
+		stack.Tasks = slices.DeleteFunc(slices.Clone(stack.Tasks), func(t swarm.Task) bool { return isTaskOf(t, w.Service) })
 		stack.Record.Scale = maps.Clone(stack.Record.Scale)
-		delete(stack.Record.Scale, w.service.Name)
+		delete(stack.Record.Scale, w.Service.Name)
 	}
 	return stack
 }
 
 // withoutReplicas scales a writer to zero in a revision, which may be nil, if it has the same mounts there.
-func withoutReplicas(stack *swarm.Stack, w writer) *swarm.Stack {
+func withoutReplicas(stack *swarm.Stack, w guard.Writer) *swarm.Stack {
 	if stack == nil {
 		return nil
 	}
 	scaled := *stack
 	scaled.Services = slices.Clone(stack.Services)
 	for i, service := range scaled.Services {
-		if service.Name == w.service.Name && slices.Equal(ownership.Mounted(w.Stack, service.Task), ownership.Mounted(w.Stack, *w.Spec)) {
+		if service.Name == w.Service.Name && slices.Equal(ownership.Mounted(w.Stack, service.Task), ownership.Mounted(w.Stack, *w.Spec)) {
 			scaled.Services[i].Replicas = 0
 		}
 	}

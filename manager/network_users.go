@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gitswarm/gitswarm/manager/internal/guard"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -180,8 +181,8 @@ func (n neededNetworks) succeeds(former swarm.StackName, stack *swarm.Stack, ser
 	if err := errors.Join(errRunning, errLeaving); err != nil {
 		return false, fmt.Errorf("compare the writers of %s and %s: %w", former, stack.Name, err)
 	}
-	return slices.ContainsFunc(newWriters(running, stack), func(w writer) bool {
-		return w.id() == service && slices.ContainsFunc(writersOf(leaving), func(old writer) bool { return len(w.Shared(old.Writer)) > 0 })
+	return slices.ContainsFunc(guard.NewWriters(running, stack), func(w guard.Writer) bool {
+		return w.ID() == service && slices.ContainsFunc(guard.WritersOf(leaving), func(old guard.Writer) bool { return len(w.Shared(old.Writer)) > 0 })
 	}), nil
 }
 
