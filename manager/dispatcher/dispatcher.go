@@ -239,6 +239,7 @@ func (d *Dispatcher) collect(changes *store.Subscription) (touched store.Touched
 		touched = store.Touched{
 			Everything: touched.Everything || next.Everything, Hosts: touched.Hosts || next.Hosts, Index: next.Index, Changed: next.Changed,
 			Stacks: append(touched.Stacks, next.Stacks...), Nodes: append(touched.Nodes, next.Nodes...),
+			Sources: append(touched.Sources, next.Sources...), // they count towards Changed, which Follow waits for
 		}
 		if view = d.config.Store.View(); view.Index() == touched.Index {
 			return touched, view, more

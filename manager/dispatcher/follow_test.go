@@ -23,6 +23,10 @@ func TestFollowIgnoresEntriesThatAffectNoNode(t *testing.T) {
 		within(t, "the node has applied the index", func() bool { return m.dispatcher.Follow(assigned) })
 		m.propose(store.Command{PutToken: &swarm.UserToken{ID: "a", Name: "ana", Role: "viewer", Hash: []byte("a hash")}})
 		within(t, "Follow accepts an index that affects no node", func() bool { return m.dispatcher.Follow(m.store.View().Index()) })
+		if _, err := m.store.Propose(t.Context(), store.Command{PutSource: &swarm.Source{ID: "docs"}}); err != nil {
+			t.Fatal(err)
+		}
+		within(t, "Follow accepts an index that changes only a source", func() bool { return m.dispatcher.Follow(m.store.View().Index()) })
 		if m.dispatcher.Follow(m.store.View().Index() + 1) {
 			t.Error("Follow = true for a future index")
 		}
