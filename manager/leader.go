@@ -175,8 +175,8 @@ func (a *advancer) advance(ctx context.Context, view *store.View, name swarm.Sta
 	if isNoop(decide) {
 		decide.Decision, askAt = a.runtimeEvent(ctx, stack, now, askAt) // that it went down, or came back
 	}
-	if !isNoop(decide) {
-		err = a.propose(ctx, store.Command{At: now, Decide: &decide})
+	if isNoop(decide) {
+		return a.settleChanges(ctx, view, stack, askAt)
 	}
-	return askAt, err
+	return askAt, a.propose(ctx, store.Command{At: now, Decide: &decide})
 }

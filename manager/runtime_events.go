@@ -21,18 +21,7 @@ func (a *advancer) runtimeEvent(ctx context.Context, stackView reconciler.View, 
 		return decision, requeueAt
 	}
 
-	snapshot := status.Snapshot{
-		Now: now, Stacks: []swarm.StackRecord{record}, Nodes: stackView.Nodes,
-		Tasks: map[swarm.StackName][]swarm.Task{record.Name: stackView.Tasks},
-		Content: func(digest swarm.Digest) (*swarm.Stack, bool) {
-			stack, err := a.content(ctx, digest)
-			return stack, err == nil && stack != nil
-		},
-	}
-	if slices.ContainsFunc(stackView.Tasks, func(t swarm.Task) bool { return t.Excused != "" }) {
-		snapshot.Volumes = a.store.View().Volumes() // to recognize a stop for a backup, restore or move
-	}
-	change := snapshot.NewsOf(record, a.unreported[record.Name])
+	change := a.statusOf(ctx, stackView, now).NewsOf(record, a.unreported[record.Name])
 	if a.unreported[record.Name] = change.Since; change.Since.IsZero() {
 		delete(a.unreported, record.Name)
 	}
@@ -46,4 +35,21 @@ func (a *advancer) runtimeEvent(ctx context.Context, stackView reconciler.View, 
 		requeueAt = change.AskAt
 	}
 	return decision, requeueAt
+}
+
+// statusOf returns a snapshot with what is needed to judge the replicas of one stack.
+func (a *advancer) statusOf(ctx context.Context, stackView reconciler.View, now time.Time) status.Snapshot {
+	record := stackView.Record
+	snapshot := status.Snapshot{
+		Now: now, Stacks: []swarm.StackRecord{record}, Nodes: stackView.Nodes,
+		Tasks: map[swarm.StackName][]swarm.Task{record.Name: stackView.Tasks},
+		Content: func(digest swarm.Digest) (*swarm.Stack, bool) {
+			stack, err := a.content(ctx, digest)
+			return stack, err == nil && stack != nil
+		},
+	}
+	if slices.ContainsFunc(stackView.Tasks, func(t swarm.Task) bool { return t.Excused != "" }) {
+		snapshot.Volumes = a.store.View().Volumes() // to recognize a stop for a backup, restore or move
+	}
+	return snapshot
 }

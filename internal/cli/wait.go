@@ -85,6 +85,9 @@ func awaitGoalOnce(ctx context.Context, a *App, c *Client, goal status.Goal, rem
 	if goal.Revision != "" {
 		query.Set("revision", goal.Revision)
 	}
+	if goal.Change != "" {
+		query.Set("change", goal.Change)
+	}
 	if goal.Source != "" {
 		query.Set("source", string(goal.Source))
 	}
@@ -173,6 +176,7 @@ func ActOnStack(ctx context.Context, a *App, stack, verb string, in any, wait Wa
 	if err := a.ShowDone(done); err != nil || !wait.Wait {
 		return err
 	}
+	goal.Change = done.Change
 	return AwaitGoal(ctx, a, goal, wait.Timeout)
 }
 

@@ -13,6 +13,7 @@ type Done struct {
 	Text     string   `json:"text" doc:"human-readable result"`
 	Stacks   []string `json:"stacks,omitempty" doc:"affected stacks"`
 	Revision string   `json:"revision,omitempty"`
+	Change   string   `json:"change,omitempty" doc:"ID of the change that the request made or approved"`
 
 	Warnings []string `json:"warnings,omitempty" doc:"possible adverse effects of the change"`
 

@@ -45,7 +45,7 @@ func (s *Server) planRoutes(to router) {
 
 	apply := acting("apply", "/v1/apply", "Deploy stacks without a commit, from a directory uploaded as a tar archive")
 	apply.MaxBodyBytes, apply.BodyReadTimeout = upload.MaxBytes, treeTimeout
-	add(to, apply, s.applyTree)
+	add(to, apply, withChange(s, s.applyTree))
 }
 
 func (s *Server) planCommit(ctx context.Context, in *planQuery) (*body[Plan], error) {

@@ -20,6 +20,8 @@ func (s *Server) snapshot(ctx context.Context, stacks ...swarm.StackName) lookup
 	load := func(digest swarm.Digest) (*swarm.Stack, error) { return s.contents.load(ctx, digest) }
 	snap := status.Read(replicatedState{view, records(view), s.Backups}, later(view.Now(), time.Now()), load, stacks...)
 
+	snap.Changes = records(view)
+
 	// The rest is not replicated, or depends on the clock.
 	snap.Nodes, snap.Hosts, snap.Keyspaces = s.observedNodes(view), hostValidator(view), s.keyspaces(ctx)
 	snap.Tag, snap.NextRun = s.rollouts().Tag, cron.Next

@@ -28,6 +28,7 @@ type (
 		Services []string `query:"services" maxItems:"1000" doc:"wait only for these services of the stack; applies only if the accepted parameter is set"`
 		Source   string   `query:"source" maxLength:"255" doc:"consider only the stacks of this source"`
 		Revision string   `query:"revision" maxLength:"255" doc:"commit ID or prefix; defaults to the latest commit"`
+		Change   string   `query:"change" maxLength:"32" pattern:"^c-[0-9]+$" doc:"ID of the change whose outcome to report for its stacks"`
 		After    uint64   `query:"after" doc:"ignore failures of rollouts with this ID or lower"`
 		Accepted bool     `query:"accepted" doc:"wait for the accepted revision, regardless of newer commits"`
 		Seconds  int      `query:"seconds" minimum:"1" maximum:"86400" default:"1800" doc:"timeout in seconds"`

@@ -15,7 +15,7 @@ func (s *Server) variableRoutes(to router) {
 	add(to, reading("list-variables", "/v1/variables", "List stored variables, without their values"), s.listVariables)
 	change := acting("change-variables", "/v1/stacks/{stack}/variables", "Set or remove stored variables")
 	change.MaxBodyBytes = maxSecretBody
-	add(to, change, s.changeVariables)
+	add(to, change, withChange(s, s.changeVariables))
 }
 
 func (s *Server) listVariables(ctx context.Context, in *struct {

@@ -23,13 +23,14 @@ const (
 func (s *Server) wait(ctx context.Context, in *waitQuery) (func(context.Context, emitter) error, error) {
 	goal := Goal{Stack: swarm.StackName(in.Stack), Services: in.Services, Revision: in.Revision, After: in.After, Accepted: in.Accepted}
 	goal.Source, goal.IgnoreBuilds, goal.Variables = swarm.SourceID(in.Source), in.IgnoreBuilds, in.Variables
+	goal.Change = in.Change
 	for _, stack := range in.Stacks {
 		goal.Stacks = append(goal.Stacks, swarm.StackName(stack))
 	}
 	if goal.Revision != "" && !status.LeastDigits(goal.Revision) {
 		return nil, Invalid(fmt.Sprintf("invalid commit %q", goal.Revision), "use at least four characters of the commit ID, as printed by git rev-parse HEAD")
 	}
-	if snap := s.snapshot(ctx, goal.Stack); goal.Stack != "" && goal.Revision == "" {
+	if snap := s.snapshot(ctx, goal.Stack); goal.Stack != "" && goal.Revision == "" && goal.Change == "" {
 		if _, ok := snap.Record(goal.Stack); !ok {
 			return nil, snap.noStack(goal.Stack)
 		}
@@ -58,6 +59,7 @@ func (s *Server) await(ctx context.Context, goal Goal, emit emitter) (Outcome, e
 	}
 
 	var seen status.Progress
+	branches := branchCheck{s, goal, map[swarm.SourceID]bool{}, map[swarm.SourceID]bool{}}
 	last, healthy := "", uint64(0)
 	var orderedSince time.Time
 	for {
@@ -70,6 +72,17 @@ func (s *Server) await(ctx context.Context, goal Goal, emit emitter) (Outcome, e
 		default:
 		}
 		outcome, pending, ok := snap.JudgeAll(goal, seen)
+		delay := max(waitDebounce, waitDelayFactor*time.Since(start))
+		if ok {
+			switch stands, err := branches.confirm(ctx, snap, outcome, &seen); {
+			case err != nil && ctx.Err() != nil:
+				return status.TimedOut(outcome, []string{err.Error()}), nil
+			case err != nil:
+				ok, pending, delay = false, []string{err.Error()}, waitFetchInterval
+			case !stands:
+				continue
+			}
+		}
 		switch {
 		case !ok:
 			healthy = 0
@@ -94,11 +107,14 @@ func (s *Server) await(ctx context.Context, goal Goal, emit emitter) (Outcome, e
 				return Outcome{}, err
 			}
 		}
-		if waitForChangeOrTick(ctx, changed, max(waitDebounce, waitDelayFactor*time.Since(start))) != nil {
+		if waitForChangeOrTick(ctx, changed, delay) != nil {
 			if ok { // a slow CA does not fail a rollout
 				return outcome, nil
 			}
-			return status.TimedOut(outcome, snap.Pending(goal, seen)), nil
+			if detailed := snap.Pending(goal, seen); len(detailed) > 0 {
+				pending = detailed
+			}
+			return status.TimedOut(outcome, pending), nil
 		}
 	}
 }

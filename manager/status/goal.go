@@ -15,6 +15,8 @@ type Goal struct {
 	After    uint64            // a failed rollout counts only if its ID is greater than this
 	Accepted bool              // wait for the accepted revision and ignore problems with the newest commit
 
+	Change string // ID of the change that a command made; its record decides for its stacks
+
 	Source swarm.SourceID // restricts the wait to the stacks of this source; empty means all sources
 
 	Variables bool // wait for new variables, which an earlier commit gets if the newest one stays blocked
@@ -36,6 +38,7 @@ type Progress struct {
 	sources  map[swarm.SourceID]bool  // sources that have reached or passed the revision
 	stacks   map[swarm.StackName]bool // stacks that the revision changed, seen with it as their head
 	removing map[swarm.StackName]bool // stacks seen being removed
+	dropped  []swarm.SourceID         // sources whose branch no longer has the revision
 }
 
 // Look records the state of revision in a snapshot.
@@ -53,6 +56,9 @@ func (p *Progress) Add(snap Snapshot, revision string) {
 			p.sources[source.ID] = true
 		}
 	}
+	for _, change := range snap.waitFor(Goal{Revision: revision}, *p).recorded {
+		p.sources[change.Source] = p.sources[change.Source] || change.Refusal == ""
+	}
 	for _, r := range snap.Stacks {
 		p.removing[r.Name] = r.Removing
 		if Matches(r.Head.Revision, revision) {
@@ -66,3 +72,9 @@ func (p *Progress) Add(snap Snapshot, revision string) {
 
 // Pass records that a source skipped over the revision. Add must have been called first.
 func (p *Progress) Pass(source swarm.SourceID) { p.sources[source] = true }
+
+// Reached reports whether a source has reached or passed the revision.
+func (p *Progress) Reached(source swarm.SourceID) bool { return p.sources[source] }
+
+// Drop records that a force-push has removed the revision from a source's branch.
+func (p *Progress) Drop(source swarm.SourceID) { p.dropped = append(p.dropped, source) }

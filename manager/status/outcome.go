@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/manager/internal/manual"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -30,20 +31,20 @@ const (
 // Judge says how a wait for one stack ended, or what it waits for: ok is false while
 // it goes on. Nothing ends as healthy while a service is down or has too few replicas.
 func (s Snapshot) Judge(r swarm.StackRecord, goal Goal, seen Progress) (outcome Outcome, ok bool) {
-	return wait{s, goal, seen}.judge(r)
+	return s.waitFor(goal, seen).judge(r)
 }
 
 // JudgeAll sums up the stacks of a goal. The line of each stack that goes on
 // is in pending; ok is false while there is one.
 func (s Snapshot) JudgeAll(goal Goal, seen Progress) (outcome Outcome, pending []string, ok bool) {
 	s.steady = true // `--wait` prints each new text
-	return wait{s, goal, seen}.judgeAll()
+	return s.waitFor(goal, seen).judgeAll()
 }
 
 // Pending returns the same lines as JudgeAll, with the details that change too often to print as
 // progress, such as the output of a failing health check.
 func (s Snapshot) Pending(goal Goal, seen Progress) []string {
-	_, pending, _ := wait{s, goal, seen}.judgeAll()
+	_, pending, _ := s.waitFor(goal, seen).judgeAll()
 	return pending
 }
 
@@ -52,9 +53,18 @@ type wait struct {
 	Snapshot
 	goal Goal
 	seen Progress
+
+	recorded []changelog.Change // that the goal refers to
 }
 
-func (w wait) judge(r swarm.StackRecord) (outcome Outcome, ok bool) {
+func (s Snapshot) waitFor(goal Goal, seen Progress) wait {
+	w := wait{Snapshot: s, goal: goal, seen: seen}
+	w.recorded = w.recordedChanges()
+	return w
+}
+
+// judgeCurrent answers by the stack's current state.
+func (w wait) judgeCurrent(r swarm.StackRecord) (outcome Outcome, ok bool) {
 	source, _ := w.source(r.Source)
 	if w.goal.Revision != "" {
 		if ended, ok := w.judgeRevision(r); ok {
@@ -95,7 +105,7 @@ func (w wait) judgeRevision(r swarm.StackRecord) (Outcome, bool) {
 			return w.endedOutcome(r, ended)
 		}
 	}
-	if w.seen.stacks[r.Name] {
+	if w.seen.stacks[r.Name] || slices.Contains(w.seen.dropped, r.Source) {
 		text := fmt.Sprintf("%s: %s was superseded by %s", r.Name, w.goal.Revision, r.Head.Revision.Short())
 		return Outcome{CodeSuperseded, "superseded", text}, true
 	}
@@ -109,6 +119,11 @@ func (w wait) endedOutcome(r swarm.StackRecord, ended swarm.Ended) (Outcome, boo
 	}
 	switch ended.Phase {
 	case swarm.PhaseHealthy:
+		undone := slices.Contains(w.seen.dropped, r.Source) || quarantined(r, ended.To)
+		if undone && Target(r).Content != ended.To.Content {
+			text = fmt.Sprintf("%s: %s was healthy but has been undone, and the stack runs %s", r.Name, ended.To.Revision.Short(), Target(r).Revision.Short())
+			return Outcome{CodeSuperseded, "superseded", text}, true
+		}
 		if now := w.stackOf(r); now.Runtime != RuntimeHealthy {
 			text = fmt.Sprintf("%s: %s was healthy but was superseded by %s, which is %s", r.Name, ended.To.Revision.Short(), r.Head.Revision.Short(), now.Runtime)
 			return Outcome{CodeSuperseded, "superseded", text}, true
@@ -351,6 +366,15 @@ func (w wait) judgeAll() (outcome Outcome, pending []string, ok bool) {
 	}
 	found, skipped, mayHave, unrelated := false, false, w.mayHave(), w.unrelated()
 	outcome = Outcome{CodeHealthy, "healthy", "all stacks are healthy"}
+	note := func(ended Outcome) {
+		if found = true; w.goal.Stack != "" || worse(ended.Code, outcome.Code) {
+			outcome = ended
+		}
+	}
+	for _, ended := range w.departed() {
+		note(ended)
+	}
+	proceeds := false
 	for _, r := range w.Stacks {
 		if !w.goal.includes(r.Name) || !mayHave(r.Source) {
 			continue
@@ -360,12 +384,18 @@ func (w wait) judgeAll() (outcome Outcome, pending []string, ok bool) {
 			skipped = true
 			continue
 		}
-		ended, done := w.judge(r)
-		switch {
-		case !done:
-			pending = append(pending, ended.Text)
-		case w.goal.Stack != "" || worse(ended.Code, outcome.Code):
-			outcome = ended
+		if ended, done := w.judge(r); done {
+			note(ended)
+		} else {
+			pending, proceeds = append(pending, ended.Text), proceeds || !stalled(r)
+		}
+	}
+	if len(pending) > 0 && !proceeds { // the other stacks may depend on one that needs a person
+		if approval, needed := w.unapproved(); needed {
+			note(approval)
+		}
+		if outcome.Word == string(changelog.Unapproved) || len(w.recorded) > 0 && worse(outcome.Code, CodeSuperseded) {
+			pending = nil
 		}
 	}
 	if !found {

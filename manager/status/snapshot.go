@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/removal"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -48,6 +49,8 @@ type Snapshot struct {
 
 	Build    func(id string) (swarm.Build, bool) // optional
 	TLSHosts func() []TLSHost                    // optional; sorted by name
+
+	Changes changelog.Reader // optional
 
 	Controllers []FailingController // by name; only the leader knows them
 	Receivers   []FailingReceiver   // likewise

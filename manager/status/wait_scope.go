@@ -53,5 +53,11 @@ func (w wait) unrelated() func(swarm.StackRecord) bool {
 			changed[r.Name], read[r.Source] = true, true
 		}
 	}
+	for _, change := range w.recorded {
+		read[change.Source] = read[change.Source] || change.Refusal == ""
+		for _, part := range change.Parts {
+			changed[part.Stack] = true
+		}
+	}
 	return func(r swarm.StackRecord) bool { return read[r.Source] && !changed[r.Name] }
 }

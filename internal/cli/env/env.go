@@ -44,7 +44,7 @@ func changeCommand(a *cli.App, cmd *cobra.Command, request *control.VariablesReq
 		if err := a.ShowDone(done); err != nil || !wait.Wait || len(done.Stacks) == 0 {
 			return err
 		}
-		return cli.AwaitGoal(cmd.Context(), a, status.Goal{Stack: swarm.StackName(args[0]), Variables: true}, wait.Timeout)
+		return cli.AwaitGoal(cmd.Context(), a, status.Goal{Stack: swarm.StackName(args[0]), Change: done.Change, Variables: true}, wait.Timeout)
 	}
 	if !request.Revert {
 		cmd.Flags().BoolVar(&request.Preview, "preview", false, "change the separate variables of the stack's previews")

@@ -102,7 +102,7 @@ func apply(ctx context.Context, a *cli.App, query url.Values, archive *bytes.Buf
 	if err := a.ShowDone(done); err != nil || !wait.Wait {
 		return err
 	}
-	goal := status.Goal{Accepted: true}
+	goal := status.Goal{Change: done.Change, Accepted: true}
 	for _, name := range done.Stacks {
 		goal.Stacks = append(goal.Stacks, swarm.StackName(name))
 	}

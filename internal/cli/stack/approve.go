@@ -31,7 +31,7 @@ func approveCommand(a *cli.App) *cobra.Command {
 			if err := a.ShowDone(done); err != nil || !wait.Wait {
 				return err
 			}
-			goal := status.Goal{Accepted: done.Rollback, After: done.After}
+			goal := status.Goal{Change: done.Change, Accepted: done.Rollback, After: done.After}
 			for _, stack := range done.Stacks {
 				goal.Stacks = append(goal.Stacks, swarm.StackName(stack))
 			}

@@ -29,7 +29,7 @@ func statusCommand(a *cli.App) *cobra.Command {
 			"  2 failed to build, failed, rolled back, or permanently down\n" +
 			"  3 timed out\n" +
 			"  4 refused\n" +
-			"  5 superseded by a newer commit\n" +
+			"  5 superseded by a newer change, or dropped by a force-push\n" +
 			"  6 waiting for `gitswarm approve` or `gitswarm stack resume`\n\n" +
 			"Without --wait, the exit code is 0 if the daemon responded. However, if the cluster has no leader, the\n" +
 			"exit code is 1, and the output shows the last known state, marked as such. It is also 1 on a node whose\n" +

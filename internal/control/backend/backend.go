@@ -7,6 +7,7 @@ import (
 	"context"
 	"io"
 
+	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/site/recovery"
 	"github.com/gitswarm/gitswarm/internal/usage"
@@ -15,6 +16,7 @@ import (
 
 // View reads the cluster's state.
 type View interface {
+	changelog.Reader
 	Build(id string) (swarm.Build, bool)
 	Builds() []swarm.Build // newest first
 	ClusterImages() []swarm.ClusterImage

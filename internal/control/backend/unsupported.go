@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 
+	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/site/recovery"
 	"github.com/gitswarm/gitswarm/internal/usage"
@@ -172,6 +173,13 @@ func (EmptyView) ClusterImages() []swarm.ClusterImage { return nil }
 func (EmptyView) BackupTargets() []swarm.BackupTarget { return nil }
 func (EmptyView) StateBackups() []swarm.StateBackup   { return nil }
 func (EmptyView) VolumeNames() []swarm.VolumeName     { return nil }
+
+func (EmptyView) LastChange() changelog.ID                       { return 0 }
+func (EmptyView) Change(changelog.ID) (changelog.Change, bool)   { return changelog.Change{}, false }
+func (EmptyView) OpenChanges(swarm.StackName) []changelog.Change { return nil }
+func (EmptyView) CommitResult(swarm.SourceID, string) (changelog.Change, bool) {
+	return changelog.Change{}, false
+}
 
 type noTargets struct{}
 

@@ -1,0 +1,11 @@
+package changelog
+
+import "github.com/gitswarm/gitswarm/swarm"
+
+// Reader looks up open and recent changes. *store.View implements it.
+type Reader interface {
+	LastChange() ID
+	Change(ID) (Change, bool)
+	OpenChanges(swarm.StackName) []Change
+	CommitResult(source swarm.SourceID, hash string) (Change, bool)
+}

@@ -1,0 +1,175 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/gitswarm/gitswarm/internal/changelog"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// A wait for a commit or a command takes its exit code from the record of that change. The stack's
+// current state only adds details, and withholds a success while the stack is not serving. It decides
+// alone where there is no record: in a wait for whatever is newest, and for commits from before an upgrade.
+
+// recordedChanges returns the changes that the goal refers to. A commit has one for each source.
+func (w wait) recordedChanges() (changes []changelog.Change) {
+	if w.Changes == nil {
+		return nil
+	}
+	if id, ok := changelog.ParseID(w.goal.Change); ok {
+		change, found := w.Changes.Change(id)
+		if _, visible := w.source(change.Source); found && (visible || !w.Restricted) {
+			changes = append(changes, change)
+		}
+		return changes
+	}
+	if !LeastDigits(w.goal.Revision) {
+		return nil
+	}
+	_, hash := splitRevision(w.goal.Revision)
+	for _, source := range w.Sources {
+		change, found := w.Changes.CommitResult(source.ID, hash)
+		inScope := w.goal.Source == "" || w.goal.Source == source.ID
+		if found && inScope && Matches(change.Revision, w.goal.Revision) {
+			changes = append(changes, change)
+		}
+	}
+	return changes
+}
+
+// partOf returns the awaited change of a stack, and its part. The part is nil if there is none.
+func (w wait) partOf(stack swarm.StackName) (changelog.Change, *changelog.Part) {
+	for _, change := range w.recorded {
+		if part := change.Part(stack); part != nil {
+			return change, part
+		}
+	}
+	return changelog.Change{}, nil
+}
+
+func (w wait) judge(r swarm.StackRecord) (Outcome, bool) {
+	current, ended := w.judgeCurrent(r)
+	change, part := w.partOf(r.Name)
+	if part == nil {
+		return current, ended
+	}
+	source, _ := w.source(r.Source)
+	isNewest := w.goal.Revision == "" || Matches(r.Head.Revision, w.goal.Revision)
+	if w.goal.Revision != "" && isNewest && awaitsVariables(r, source) { // they may be what the commit lacked
+		return current, ended
+	}
+	recorded, decided := outcomeOf(change, part)
+	explains := ended && isNewest
+	switch {
+	case part.State.Outcome == changelog.Succeeded:
+		return w.judgeSucceeded(r, change, part)
+	case decided && explains && current.Code == recorded.Code:
+		return current, true
+	case decided:
+		return recorded, true
+	case explains && w.needsOperator(r, source, part) && current.Code != CodeHealthy:
+		return current, true
+	case !ended && isNewest:
+		return current, false
+	}
+	return recorded, false
+}
+
+// needsOperator reports whether a pending part is held up by something that its record cannot know.
+func (w wait) needsOperator(r swarm.StackRecord, source swarm.Source, part *changelog.Part) bool {
+	return part.State.Outcome == changelog.Pending && (source.Suspended != "" || detached(r, source) || w.cannotHaveVolume(r))
+}
+
+// judgeSucceeded checks that what a part deployed, or its successor, is still serving.
+func (w wait) judgeSucceeded(r swarm.StackRecord, change changelog.Change, part *changelog.Part) (Outcome, bool) {
+	switch {
+	case part.Removes:
+		return outcomeOf(change, part)
+	case Matches(r.Head.Revision, w.goal.Revision), w.goal.Revision == "" && r.IsStopped():
+		return w.judgeCurrent(r)
+	case w.goal.Revision == "":
+		return w.judgeServices(r)
+	}
+	return w.endedOutcome(r, swarm.Ended{To: part.To, Phase: swarm.PhaseHealthy})
+}
+
+// outcomeOf presents a part. It returns false while the part proceeds by itself.
+func outcomeOf(change changelog.Change, part *changelog.Part) (Outcome, bool) {
+	state := part.State
+	word := cmp.Or(string(state.Cause), string(state.Outcome))
+	name := fmt.Sprintf("%s: change %s", part.Stack, change.ID)
+	if change.Revision != "" {
+		name += " (" + change.Revision.Short() + ")"
+	}
+	text := func(verb string) string { return strings.TrimSuffix(name+" "+verb+": "+state.Reason, ": ") }
+	switch state.Outcome {
+	case changelog.Succeeded:
+		if part.Removes {
+			return Outcome{CodeHealthy, "removed", text("removed the stack")}, true
+		}
+		return Outcome{CodeHealthy, "healthy", text("succeeded")}, true
+	case changelog.Superseded:
+		return Outcome{CodeSuperseded, word, text("was superseded by " + cmp.Or(part.SupersededBy.String(), "a later change"))}, true
+	case changelog.RolledBack:
+		return Outcome{CodeFailed, word, text("was rolled back")}, true
+	case changelog.Failed:
+		if state.Cause == changelog.Refused {
+			return Outcome{CodeRefused, word, text("was refused")}, true
+		}
+		return Outcome{CodeFailed, word, text("failed")}, true
+	case changelog.Waiting:
+		return Outcome{CodeHeld, word, text("is waiting")}, true
+	default:
+		return Outcome{Text: text("is " + string(state.Outcome))}, false
+	}
+}
+
+// departed returns the outcomes of the awaited parts whose stacks no longer exist.
+func (w wait) departed() (outcomes []Outcome) {
+	exists := make(map[swarm.StackName]bool, len(w.Stacks))
+	for _, r := range w.Stacks {
+		exists[r.Name] = true
+	}
+	for _, change := range w.recorded {
+		for _, stored := range change.Parts {
+			part := *stored
+			if exists[part.Stack] || !w.goal.includes(part.Stack) || !part.State.Outcome.Final() {
+				continue
+			}
+			if part.State.Outcome == changelog.Succeeded && !part.Removes {
+				part.State = changelog.State{Outcome: changelog.Superseded, Reason: "the stack was removed or renamed"}
+			}
+			outcome, _ := outcomeOf(change, &part)
+			outcomes = append(outcomes, outcome)
+		}
+	}
+	return outcomes
+}
+
+// stalled reports whether a stack waits for something outside itself, which another stack may have to provide.
+func stalled(r swarm.StackRecord) bool {
+	return r.Problem != nil && r.Problem.Kind == swarm.ProblemWaiting || r.Rollout.Phase == swarm.PhaseWaiting
+}
+
+// unapproved returns the outcome of a part of the awaited changes that needs approval.
+func (w wait) unapproved() (Outcome, bool) {
+	for _, change := range w.recorded {
+		if at := slices.IndexFunc(change.Parts, func(p *changelog.Part) bool { return p.State.Cause == changelog.Unapproved }); at >= 0 {
+			return outcomeOf(change, change.Parts[at])
+		}
+	}
+	return Outcome{}, false
+}
+
+// Settle judges a part that needs no rollout by the stack's replicas. It returns false while they change.
+func (s Snapshot) Settle(r swarm.StackRecord, part changelog.Part) (changelog.State, bool) {
+	outcome, ended := wait{Snapshot: s, goal: Goal{Services: part.Services}}.judgeServices(r)
+	if outcome.Code == CodeHealthy {
+		return changelog.State{Outcome: changelog.Succeeded}, ended
+	}
+	reason := changelog.Bounded(HostNames(s.Nodes).Replace(outcome.Text))
+	return changelog.State{Outcome: changelog.Failed, Cause: changelog.Down, Reason: reason}, ended
+}
