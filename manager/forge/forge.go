@@ -14,6 +14,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"unicode"
 
 	"github.com/gitswarm/gitswarm/internal/util/shorten"
 )
@@ -28,7 +29,7 @@ const (
 // CommitState is the status that a forge displays next to a commit.
 type CommitState struct {
 	State string
-	Text  string // truncated to MaxStatusLength characters
+	Text  string // posted as Description(Text)
 }
 
 // MaxStatusLength is the maximum length of a status description in characters. GitHub rejects longer
@@ -58,6 +59,7 @@ type kind struct {
 	header     func(token string) (name, value string)
 	statuses   string // path format for a commit's latest statuses: commit, page size, page number
 	failure    string
+	canceled   string // a final state that is neither success nor failure
 	permission string // token permission required for statuses
 	pulls      pullPaths
 
@@ -72,10 +74,10 @@ func token(secret string) (string, string)  { return "Authorization", "token " +
 const gitlabStatusPermission = "the api scope and a role that can merge into the branch (Maintainer if it is protected, otherwise Developer)"
 
 var kinds = map[string]kind{
-	"github":  {bearer, "/commits/%s/status?per_page=%d&page=%d", "failure", "\"Commit statuses: write\", or the scope repo:status", githubPulls, false},
-	"gitlab":  {bearer, "/repository/commits/%s/statuses?per_page=%d&page=%d", "failed", gitlabStatusPermission, gitlabPulls, true},
-	"gitea":   {token, "/commits/%s/status?limit=%d&page=%d", "failure", "the scope write:repository", giteaPulls, false},
-	"forgejo": {token, "/commits/%s/status?limit=%d&page=%d", "failure", "the scope write:repository", forgejoPulls, false},
+	"github":  {bearer, "/commits/%s/status?per_page=%d&page=%d", "failure", "error", "\"Commit statuses: write\", or the scope repo:status", githubPulls, false},
+	"gitlab":  {bearer, "/repository/commits/%s/statuses?per_page=%d&page=%d", "failed", "canceled", gitlabStatusPermission, gitlabPulls, true},
+	"gitea":   {token, "/commits/%s/status?limit=%d&page=%d", "failure", "error", "the scope write:repository", giteaPulls, false},
+	"forgejo": {token, "/commits/%s/status?limit=%d&page=%d", "failure", "error", "the scope write:repository", forgejoPulls, false},
 }
 
 // ErrUnknown is returned when the forge type cannot be detected from the host name and must be
@@ -187,16 +189,40 @@ func (r *Repository) state(text string) string {
 	return Pending
 }
 
+// Description returns text as one line that every forge accepts and returns unchanged. GitHub rejects
+// characters beyond U+FFFF, such as most emoji, and PostgreSQL cannot store NUL.
+func Description(text string) string {
+	words := strings.FieldsFunc(text, func(r rune) bool {
+		return r == ' ' || r > 0xFFFF || r == unicode.ReplacementChar || !unicode.IsPrint(r)
+	})
+	return shorten.Runes(strings.Join(words, " "), MaxStatusLength)
+}
+
+// StatusOptions are the optional parts of a commit status.
+type StatusOptions struct {
+	URL      string // of a page with details
+	Canceled bool   // with Failure: the deployment was abandoned
+}
+
 // Set sets the commit's status for r.Name.
 func (r *Repository) Set(ctx context.Context, commit string, status CommitState) error {
-	state := status.State
-	if status.State == Failure {
-		state = r.kind.failure
+	return r.SetWith(ctx, commit, status, StatusOptions{})
+}
+
+// SetWith is Set with options. Any state may follow any other, but GitLab keeps the description of a
+// status that stays pending.
+func (r *Repository) SetWith(ctx context.Context, commit string, status CommitState, options StatusOptions) error {
+	body := map[string]string{"state": status.State, "context": r.Name, "description": Description(status.Text)}
+	switch {
+	case status.State == Failure && options.Canceled:
+		body["state"] = r.kind.canceled
+	case status.State == Failure:
+		body["state"] = r.kind.failure
 	}
-	_, err := r.call(ctx, request{
-		method: http.MethodPost, path: "/statuses/" + commit, permission: r.kind.permission,
-		body: map[string]string{"state": state, "context": r.Name, "description": shorten.Runes(status.Text, MaxStatusLength)},
-	})
+	if options.URL != "" {
+		body["target_url"] = options.URL
+	}
+	_, err := r.call(ctx, request{method: http.MethodPost, path: "/statuses/" + commit, permission: r.kind.permission, body: body})
 	if errors.Is(err, errSameState) {
 		return nil
 	}

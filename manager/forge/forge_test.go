@@ -86,3 +86,18 @@ func TestForgeIsDetectedFromHost(t *testing.T) {
 		}
 	}
 }
+
+func TestEveryForgeAcceptsACanceledStatusWithAnyText(t *testing.T) {
+	forEachForge(t, func(t *testing.T, forge *forgetest.Forge, repository *Repository) {
+		options := StatusOptions{URL: "https://cluster.example.org/", Canceled: true}
+		if err := repository.SetWith(t.Context(), commit, CommitState{Failure, "🚨 no\x00\xff\n café "}, options); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := repository.Status(t.Context(), commit); err != nil || got != (CommitState{Failure, "no café"}) {
+			t.Errorf("got status %q, %v", got, err)
+		}
+		if state := forge.Statuses(commit)[0].State; state != "error" && state != "canceled" {
+			t.Errorf("got state %s", state)
+		}
+	})
+}

@@ -48,6 +48,20 @@ type notFoundError struct{ text string }
 
 func (e *notFoundError) Error() string { return e.text }
 
+// ErrInvalid matches the error for a request whose content the forge rejects.
+var ErrInvalid = errors.New("invalid request")
+
+// ErrNotFound matches the error for something that does not exist or is not visible to the token.
+var ErrNotFound = errors.New("not found")
+
+func (e *notFoundError) Unwrap() error { return ErrNotFound }
+
+// invalidError is a 400 or 422 response.
+type invalidError struct{ text string }
+
+func (e *invalidError) Error() string { return e.text }
+func (e *invalidError) Unwrap() error { return ErrInvalid }
+
 // call sends req and returns the response body, which is expected to be small.
 func (r *Repository) call(ctx context.Context, req request) (data []byte, err error) {
 	err = r.send(ctx, req, func(resp *http.Response) error {
@@ -168,6 +182,9 @@ func responseError(req *http.Request, resp *http.Response, permission string) er
 	}
 	if resp.StatusCode == http.StatusBadRequest && strings.Contains(text, "Cannot transition status") {
 		return errSameState
+	}
+	if resp.StatusCode == http.StatusBadRequest || resp.StatusCode == http.StatusUnprocessableEntity {
+		return &invalidError{msg}
 	}
 	return errors.New(msg)
 }

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"unicode/utf8"
 )
 
@@ -96,6 +97,8 @@ func (f *Forge) createStatus(_ http.ResponseWriter, _ *http.Request, params []st
 		return f.commitNotFound()
 	case f.Kind == "github" && utf8.RuneCountInString(status.Text) > 140:
 		return http.StatusUnprocessableEntity, errorBody("Validation Failed")
+	case f.Kind == "github" && strings.ContainsFunc(status.Text, func(r rune) bool { return r > 0xFFFF }):
+		return http.StatusUnprocessableEntity, errorBody("Validation failed: Description doesn't accept 4-byte Unicode")
 	case f.Kind == "gitlab" && before >= 0 && status.State == "pending":
 		return http.StatusBadRequest, errorBody(`Cannot transition status via :enqueue from :pending (Reason(s): Status cannot transition via "enqueue")`)
 	}
