@@ -24,6 +24,15 @@ type Notification struct {
 	FloatingIP string `cbor:"230,keyasint,omitempty"` // the address, if the alert is about it
 
 	Problem ProblemSubject `cbor:"330,keyasint,omitzero"` // the problem that began or, with NewsHealthy, ended
+
+	Change ChangeSubject `cbor:"370,keyasint,omitzero" json:",omitzero"` // set if the notification is about a deployment
+}
+
+// ChangeSubject identifies the change that a notification is about.
+type ChangeSubject struct {
+	ID   string `cbor:"1,keyasint,omitempty"` // such as "c-42"
+	Kind string `cbor:"2,keyasint,omitempty"`
+	By   string `cbor:"3,keyasint,omitempty"` // empty for the cluster
 }
 
 // ProblemSubject identifies the problem that a notification is about. None of its fields quotes container output.

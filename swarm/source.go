@@ -23,6 +23,20 @@ type Source struct {
 	Reviews    []Review `cbor:"190,keyasint,omitempty"` // what was done for open pull requests, by number
 	Unreviewed string   `cbor:"191,keyasint,omitempty"` // why the forge does not take or tell what it should of them
 	Unreported string   `cbor:"192,keyasint,omitempty"` // why it does not take the status of a commit
+
+	Statuses StatusProgress `cbor:"370,keyasint,omitzero" json:",omitzero"`
+}
+
+// StatusProgress says which of a source's commit statuses are left to post, so that a new leader continues there.
+type StatusProgress struct {
+	Enabled bool   `cbor:"1,keyasint,omitempty"`
+	Forge   string `cbor:"2,keyasint,omitempty"` // from gitswarm.yaml, for when that file is broken
+	Secret  string `cbor:"3,keyasint,omitempty"` // likewise: the name of the secret with the API token
+	Suffix  string `cbor:"4,keyasint,omitempty"` // of the status name, if another source had the plain one
+
+	Through   uint64     `cbor:"5,keyasint,omitempty"` // ID of the newest change that was examined
+	Variables []uint64   `cbor:"6,keyasint,omitempty"` // IDs of open variable changes, whose commit is not certain yet
+	Commits   []Revision `cbor:"7,keyasint,omitempty"` // that lack their final status, oldest first
 }
 
 // Review is what the cluster did for an open pull request.

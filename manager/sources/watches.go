@@ -90,6 +90,7 @@ func (s *Watches) syncWatches(ctx context.Context, sources []swarm.Source, watch
 func watchedFields(source swarm.Source) swarm.Source {
 	source.Status, source.Approved = swarm.SourceStatus{}, false
 	source.Reviews, source.Unreviewed, source.Unreported = nil, "", ""
+	source.Statuses = swarm.StatusProgress{}
 	return source
 }
 

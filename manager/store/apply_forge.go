@@ -23,6 +23,9 @@ func (ch *change) noteForge(n NoteForge) error {
 	if n.Unreviewed != nil {
 		source.Unreviewed = *n.Unreviewed
 	}
+	if n.Statuses != nil {
+		source.Statuses = *n.Statuses
+	}
 	if n.Unreported != nil {
 		source.Unreported = *n.Unreported
 	}

@@ -171,6 +171,8 @@ type NoteForge struct {
 
 	Unreviewed *string `cbor:"4,keyasint,omitempty"` // in place of the source's; nil: it stays
 	Unreported *string `cbor:"5,keyasint,omitempty"` // likewise
+
+	Statuses *swarm.StatusProgress `cbor:"370,keyasint,omitempty"` // likewise
 }
 
 // Decide is a Decision with what the allocator and the scheduler added.

@@ -89,6 +89,8 @@ func (c Command) spares(field string) bool {
 		return true // under an older leader, a replica's next task starts with new anonymous volumes
 	case fieldOf[swarm.Task]("Restarts"), fieldOf[swarm.TaskStatus]("LastOOMKill"): // they are only shown
 		return true
+	case fieldOf[swarm.Notification]("Change"), fieldOf[swarm.Source]("Statuses"): // only shown; ignored in PutSource
+		return true
 	case fieldOf[Decide]("Undisturbed"): // the budget is then checked only in the proposer's view
 		return true
 	case fieldOf[Operate]("PastBlocked"): // the variables then stay as they are

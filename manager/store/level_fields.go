@@ -328,6 +328,10 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.Task]("Restarts"):          swarm.ConditionsLevel,
 		fieldOf[swarm.TaskStatus]("LastOOMKill"): swarm.ConditionsLevel,
 
+		fieldOf[NoteForge]("Statuses"):        swarm.ChangeLevel,
+		fieldOf[swarm.Source]("Statuses"):     swarm.ChangeLevel,
+		fieldOf[swarm.Notification]("Change"): swarm.ChangeLevel,
+
 		fieldOf[Command]("Change"):       swarm.ChangeLevel,
 		fieldOf[Command]("SettleChange"): swarm.ChangeLevel,
 		fieldOf[swarm.Problem]("Risks"):  swarm.ChangeLevel,
