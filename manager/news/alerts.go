@@ -33,6 +33,7 @@ type alert struct {
 	silent    bool   // record the state without notifying
 	due       time.Time
 	problem   status.Problem // zero for a recovery or a successful deployment
+	rollout   uint64         // ID of the rollout that a commit alert is about; zero for a commit that has none
 }
 
 // An Alert is a notification with the information that decides who gets it.
@@ -193,6 +194,7 @@ func (e *evaluation) decide(a *alert) (sent Alert, ok bool) {
 		sent.cause = nil
 	}
 	sent.Notification = a.Notification
+	sent.Change = e.changeOf(a)
 	sent.At, sent.Again = e.Now, a.Event == swarm.NewsHealthy && !isHealthyState(e.notified[a.key])
 	if p := a.problem; e.Coded && p.ID != "" {
 		sent.Problem = swarm.ProblemSubject{

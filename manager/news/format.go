@@ -93,6 +93,7 @@ func groupNotifications(all []swarm.Notification) []*group {
 			kind, name = n.Problem.Code, strings.TrimSuffix(n.Problem.Subject+"/"+n.CronJob, "/")
 		}
 		key := swarm.Notification{Event: n.Event, Revision: n.Revision, Plan: n.Plan, Again: n.Again, Node: kind, Environment: n.Environment}
+		key.Change = n.Change
 		subject := [2]string{kind, name}
 		idx, exists := found[key]
 		if !exists || idx < latest[subject] {
@@ -177,12 +178,7 @@ func (g *group) sentence() string {
 			text += " again"
 		}
 	}
-	if g.Revision != "" {
-		text += ": " + g.Revision.Short()
-		if g.Author != "" {
-			text += " by " + truncate(g.Author)
-		}
-	}
+	text += origin(g.Notification)
 	if g.Plan != "" {
 		text += "; to approve, run: gitswarm approve " + g.Plan
 	}

@@ -7,10 +7,12 @@
 package news
 
 import (
+	"iter"
 	"path"
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -20,6 +22,8 @@ type Situation struct {
 	Now      time.Time
 	Problems []status.Problem
 	Coded    bool // all managers can store alerts that have a code
+
+	Changes iter.Seq[*changelog.Change] // optional: the recent ones, oldest first
 
 	// The rest describes the subjects of the alerts in released.go.
 	Stacks     []swarm.StackRecord

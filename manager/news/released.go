@@ -45,6 +45,7 @@ func (e *evaluation) addSubjects() {
 		name, to := string(r.Name), r.Rollout.To
 		failing := r.Told != "" && r.Told != string(status.RuntimeHealthy)
 		commit := resolved(commitPrefix+name, !deployed(r), swarm.Notification{Stack: r.Name, Revision: to.Revision, Author: to.Author})
+		commit.rollout = r.Rollout.ID
 		commit.state, commit.silent = healthyPrefix+string(to.Revision), failing // the replicas' alert reports that recovery
 		if key := replicasPrefix + name; !e.Coded || !r.IsStopped() {            // a stopped stack lacks no replicas
 			starting := e.notified[key] == "" && e.Now.Before(r.Stop.Started.Add(status.StartGrace)) // Told may predate the stop
@@ -223,6 +224,7 @@ func (e *evaluation) commitAlert(r swarm.StackRecord, p status.Problem, event sw
 	a, commit, id, why := e.byKey[commitPrefix+string(r.Name)], r.Head, string(r.Head.Revision), p.Text
 	repeated := r.Problem != nil && r.Problem.Kind == swarm.ProblemQuarantine &&
 		!slices.ContainsFunc(r.Quarantine, func(q swarm.Quarantined) bool { return q.Revision == r.Head.Revision })
+	var rollout uint64
 	switch phase := r.Rollout.Phase; {
 	case a == nil || r.Suspended != "":
 		return nil
@@ -238,12 +240,12 @@ func (e *evaluation) commitAlert(r swarm.StackRecord, p status.Problem, event sw
 	case hasPendingCommit(r):
 		return nil // a newer commit is on its way, and the rollout's alert must not come back meanwhile
 	default:
-		commit, id, why = r.Rollout.To, string(r.Rollout.To.Revision), r.Rollout.Why
+		commit, id, why, rollout = r.Rollout.To, string(r.Rollout.To.Revision), r.Rollout.Why, r.Rollout.ID
 		if event != swarm.NewsWaiting && r.Rollout.Again.IsZero() { // automatic retries share one alert
 			id += " " + r.Rollout.Began.UTC().Format(time.RFC3339)
 		}
 	}
 	a.set(p, event, string(event)+" "+id)
-	a.Revision, a.Author, a.Why = commit.Revision, commit.Author, why
+	a.Revision, a.Author, a.Why, a.rollout = commit.Revision, commit.Author, why, rollout
 	return a
 }

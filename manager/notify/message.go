@@ -48,6 +48,9 @@ type item struct {
 	Subject  string `json:"subject,omitempty"`
 	Command  string `json:"command,omitempty"`
 	Affects  string `json:"affects,omitempty"`
+
+	Change string `json:"change,omitempty"`
+	Actor  string `json:"actor,omitempty"`
 }
 
 func newMessage(r swarm.Receiver, box swarm.Outbox) message {
@@ -61,6 +64,7 @@ func newMessage(r swarm.Receiver, box swarm.Outbox) message {
 			n.At.UTC(), n.Event, n.Stack, n.Node, n.Source, n.Revision, n.Author, n.Why, n.Plan, n.CronJob,
 			n.Data.Kind, n.Data.Volume, n.Data.Target, n.Data.Image, n.Data.Detail, n.FloatingIP, n.Environment,
 			n.Problem.Code, n.Problem.Severity, n.Problem.Subject, n.Problem.Command, n.Problem.Affects,
+			n.Change.ID, n.Change.By,
 		}
 		if !r.Reasons {
 			entry.Reason = ""

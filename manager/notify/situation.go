@@ -25,6 +25,9 @@ func (n *Notifier) situation(ctx context.Context, contents Contents) news.Situat
 	snap.Now = n.Store.Now()
 	situation := news.SituationOf(snap)
 	situation.Coded = n.Store.Speaks(swarm.ConditionsLevel)
+	if n.Store.Speaks(swarm.ChangeLevel) {
+		situation.Changes = n.Store.View().RecentChanges()
+	}
 	if contents == nil || !n.Store.Speaks(swarm.RecoveryLevel) {
 		situation.Data, situation.DataIncomplete = nil, false
 	}
