@@ -49,12 +49,15 @@ func (s *site) head() string {
 	return strings.TrimSpace(string(out))
 }
 
-// waitForStatus waits until the last commit status of the head commit has the given state and text.
+// waitForStatus waits until the last commit status of the head commit has the given state, and
+// the given text after the ID of its change.
 func (s *site) waitForStatus(forge *forgetest.Forge, state, text string) {
 	s.Helper()
 	for end := time.Now().Add(waitTimeout); ; time.Sleep(20 * time.Millisecond) {
 		statuses := forge.Statuses(s.head())
-		if len(statuses) > 0 && statuses[len(statuses)-1] == (forgetest.Said{Context: "gitswarm", State: state, Text: text}) {
+		change, _ := s.config.Store.View().CommitResult(s.source, s.head())
+		want := forgetest.Said{Context: "gitswarm", State: state, Text: change.ID.String() + ": " + text}
+		if len(statuses) > 0 && statuses[len(statuses)-1] == want {
 			return
 		}
 		if time.Now().After(end) {
@@ -91,7 +94,7 @@ func TestCommitStatusIsReportedToForge(t *testing.T) {
 	s.waitForStatus(forge, "success", "no stacks changed")
 	s.push(map[string]string{"shop/compose.yaml": web("1", "    privileged: true\n")})
 	s.synced()
-	s.waitForStatus(forge, "failure", "refused; run `gitswarm status` for details")
+	s.waitForStatus(forge, "failure", "shop was refused; run `gitswarm status` for details")
 	refused := s.head()
 	must(t, s.manager.SetSource(t.Context(), s.source, control.SourceChange{Credential: control.CredentialChange{Password: "another"}}, "ana"))
 	s.push(map[string]string{"README.md": "read me again"})

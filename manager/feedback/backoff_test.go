@@ -1,41 +1,13 @@
 package feedback
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"log/slog"
-	"net/http"
 	"testing"
 	"time"
 
-	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/internal/util/netutil/retryafter"
-	"github.com/gitswarm/gitswarm/manager/forge"
-	"github.com/gitswarm/gitswarm/swarm"
 )
-
-// rateLimitedForge responds to every request with 429. It also stubs Secrets and Blobs.
-type rateLimitedForge struct{}
-
-func (rateLimitedForge) RoundTrip(r *http.Request) (*http.Response, error) {
-	return &http.Response{StatusCode: http.StatusTooManyRequests, Header: http.Header{"Retry-After": {"60"}}, Body: http.NoBody, Request: r}, nil
-}
-func (rateLimitedForge) External(context.Context, swarm.FileKind, string) (swarm.Digest, error) {
-	return "", nil
-}
-func (rateLimitedForge) Get(context.Context, swarm.Digest) ([]byte, error) {
-	return []byte("token"), nil
-}
-
-func TestRateLimitCarriesOverToNextCommit(t *testing.T) {
-	r := New(Config{Client: rateLimitedForge{}, Secrets: rateLimitedForge{}, Blobs: rateLimitedForge{}, Log: slog.New(slog.DiscardHandler)})
-	rep := &report{config: &gitsync.CommitStatus{Forge: "gitea", Token: "forge-token"}, reported: forge.CommitState{State: forge.Pending}, synced: true}
-	source := swarm.Source{URL: "https://git.example.org/team/stacks"}
-	if r.supersede(t.Context(), source, rep); time.Until(newReport(source, rep).rateLimit.until) < 30*time.Second {
-		t.Error("next commit ignores the previous Retry-After of 60s")
-	}
-}
 
 func TestBackoffDoublesWithoutRetryAfter(t *testing.T) {
 	now := time.Date(2026, 12, 22, 10, 0, 0, 0, time.UTC)

@@ -31,7 +31,7 @@ func (r *round) comment(ctx context.Context, action reviews.Action) (swarm.Revie
 	if err != nil {
 		return review, err
 	}
-	text := reviews.Text(r.source.EnvironmentName(), plan, action.Text)
+	text := reviews.Text(commentLabel(r.Store.View(), r.source), plan, action.Text)
 	sum := reviews.Sum(strings.ReplaceAll(text, r.repo.head.Short(), "")) // a new base commit alone does not warrant an edit
 	if review.Comment == 0 || review.Text != sum {
 		if review.Comment, err = r.upsertComment(ctx, review, marker, marker+"\n"+text); err != nil {

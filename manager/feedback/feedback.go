@@ -2,8 +2,8 @@
 // Reporter sets commit statuses. Reviewer comments on pull requests, and starts and removes their
 // previews.
 //
-// Commit statuses are not stored in the cluster. Instead, the leader reads each commit's status
-// from the forge once, so a new leader does not post duplicates.
+// A status presents the record of its commit. The cluster stores which commits lack their final status.
+// A leader reads the status of each of them once before it posts, so it posts no duplicates.
 package feedback
 
 import (
@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/gitsync"
-	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/internal/githubapp"
 	"github.com/gitswarm/gitswarm/internal/util/codec"
 	"github.com/gitswarm/gitswarm/internal/util/netutil/retryafter"
@@ -29,7 +28,7 @@ import (
 
 const (
 	debounceDelay  = time.Second      // store changes within this window are handled together
-	statusInterval = 10 * time.Second // poll interval during a rollout; some outcomes depend only on time
+	statusInterval = 10 * time.Second // poll interval while a status waits for more than a change of the store
 	forgeBackoff   = time.Minute      // after a failed request
 )
 
@@ -58,7 +57,7 @@ type Secrets interface {
 	External(ctx context.Context, kind swarm.FileKind, name string) (swarm.Digest, error)
 }
 
-// A Reporter sets the commit status of each source's head commit.
+// A Reporter sets the commit status of each commit that a source has read.
 type Reporter struct{ Config }
 
 // New returns a Reporter.
@@ -67,112 +66,6 @@ func New(config Config) *Reporter {
 		config.Client = http.DefaultTransport
 	}
 	return &Reporter{config}
-}
-
-// A report tracks the status reported for a source's head commit.
-type report struct {
-	head      swarm.Revision
-	unread    bool                  // config has not been read yet
-	warned    bool                  // a failure to read it was logged
-	config    *gitsync.CommitStatus // nil if the repository does not enable commit statuses
-	synced    bool                  // reported matches the status on the forge
-	reported  forge.CommitState
-	retryAt   time.Time // earliest next attempt after a failure
-	rateLimit backoff
-}
-
-// Lead reports commit statuses until ctx is canceled.
-func (r *Reporter) Lead(ctx context.Context, contents func(context.Context, swarm.Digest) (*swarm.Stack, error)) error {
-	reports := make(map[swarm.SourceID]*report)
-	reconcile := func(ctx context.Context, _ controller.Request) (requeueAt time.Time, _ error) {
-		inProgress := false
-		for _, source := range r.Store.View().Sources() {
-			controller.Step(ctx, 0)
-			rep := reports[source.ID]
-			if rep == nil || rep.head != source.Status.Head {
-				r.supersede(ctx, source, rep)
-				rep = newReport(source, rep)
-				reports[source.ID] = rep
-			}
-			if rep.unread {
-				r.readConfig(source, rep)
-			}
-			switch {
-			case rep.unread:
-				inProgress = true
-			case rep.config == nil:
-				r.recordError(ctx, source, nil)
-			case rep.reported.State != forge.Success:
-				inProgress = true
-				r.updateStatus(ctx, source, rep, contents)
-			}
-		}
-		if inProgress {
-			requeueAt = r.Store.Now().Add(statusInterval)
-		}
-		return requeueAt, nil
-	}
-	return controller.Run(ctx, r.Log, controller.Controller{Name: "commit-statuses", Store: r.Store, Debounce: debounceDelay, Reconcile: reconcile})
-}
-
-// newReport starts a report for the source's head commit. The rate limit backoff carries over from
-// the previous report.
-func newReport(source swarm.Source, previous *report) *report {
-	rep := &report{head: source.Status.Head, unread: source.Status.Head != ""}
-	if previous != nil {
-		rep.rateLimit = previous.rateLimit
-	}
-	return rep
-}
-
-// readConfig reads the head commit's commit_status setting. The commit stays unread if it cannot be
-// opened, which is normal on a new leader that has not fetched it yet.
-func (r *Reporter) readConfig(source swarm.Source, rep *report) {
-	commit, err := r.Commits.Commit(source, rep.head)
-	if err == nil {
-		rep.unread, rep.warned = false, false
-		rep.config, err = gitsync.FindCommitStatus(commit.Tree, gitsync.Search{Path: source.Path, Rule: source.Discovery})
-	}
-	if err != nil && !rep.warned {
-		rep.warned = true
-		r.Log.Warn("cannot read commit_status setting", "source", source.ID, "revision", rep.head, "err", err)
-	}
-}
-
-// supersede updates the status of a commit that is still pending when a newer commit arrives. The
-// new description names the commit that superseded it.
-func (r *Reporter) supersede(ctx context.Context, source swarm.Source, rep *report) {
-	if rep == nil || rep.reported.State != forge.Pending || time.Now().Before(rep.rateLimit.until) {
-		return
-	}
-	superseded := forge.CommitState{State: forge.Pending, Text: "superseded by " + source.Status.Head.Short()}
-	err := r.set(ctx, source, rep, superseded)
-	rep.rateLimit.observeRateLimit(err, time.Now())
-	if err != nil {
-		r.Log.Warn("failed to report commit status", "source", source.ID, "revision", rep.head, "err", err)
-	}
-}
-
-// updateStatus sets the commit's status on the forge if its outcome has changed.
-func (r *Reporter) updateStatus(ctx context.Context, source swarm.Source, rep *report, contents func(context.Context, swarm.Digest) (*swarm.Stack, error)) {
-	if time.Now().Before(rep.retryAt) || time.Now().Before(rep.rateLimit.until) {
-		return
-	}
-	state := Outcome(r.snapshot(ctx, source, contents), rep.head.Commit(), rep.config.Reasons)
-	if rep.synced && state == rep.reported {
-		return
-	}
-	err := r.set(ctx, source, rep, state)
-	r.recordError(ctx, source, err)
-	if ctx.Err() != nil {
-		return
-	}
-	if busy := rep.rateLimit.observeRateLimit(err, time.Now()); err == nil {
-		return
-	} else if !busy {
-		rep.retryAt = time.Now().Add(forgeBackoff)
-	}
-	r.Log.Warn("failed to report commit status; will retry", "source", source.ID, "revision", rep.head, "err", err)
 }
 
 // recordError saves the reason why commit statuses cannot be posted in the source's status. A nil
@@ -190,28 +83,6 @@ func (r *Reporter) recordError(ctx context.Context, source swarm.Source, reportE
 	}
 }
 
-func (r *Reporter) set(ctx context.Context, source swarm.Source, rep *report, state forge.CommitState) error {
-	repository, err := r.repository(ctx, source, "commit_status", rep.config.Forge, rep.config.Token)
-	if err != nil {
-		return err
-	}
-	if !rep.synced {
-		if rep.reported, err = repository.Status(ctx, rep.head.Commit()); err != nil {
-			return err
-		}
-		rep.synced = true
-	}
-	if state == rep.reported || rep.reported.State == forge.Success {
-		return nil
-	}
-	if err := repository.Set(ctx, rep.head.Commit(), state); err != nil {
-		rep.synced = false // the write may have succeeded even though the response was lost
-		return err
-	}
-	rep.reported = state
-	return nil
-}
-
 // repository returns a forge client for the source. The kind argument is the forge type, and secret
 // names the secret that holds the API token. Both come from a section of gitswarm.yaml, and key is
 // that section's name.
@@ -224,10 +95,7 @@ func (c Config) repository(ctx context.Context, source swarm.Source, key, kind, 
 	if err != nil {
 		return nil, err
 	}
-	repository.Client, repository.Name = c.Client, "gitswarm"
-	if source.Environment != "" {
-		repository.Name += "/" + source.Environment
-	}
+	repository.Client, repository.Name = c.Client, statusName(source, source.Statuses.Suffix)
 	repository.Token, err = c.token(ctx, source, web, key, secret)
 	return repository, err
 }

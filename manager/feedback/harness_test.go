@@ -41,6 +41,7 @@ type harness struct {
 	closeStore func() error
 	reviewer   *Reviewer
 	pushes     int
+	unrecorded bool // commits get no record, as before an upgrade
 
 	mu      sync.Mutex // guards the fields below
 	commits map[swarm.Revision]*gitsync.Commit
@@ -153,7 +154,11 @@ func (h *harness) push(config string, stacks ...swarm.StackName) swarm.Revision 
 	commit, err := gitsync.FromDir(dir)
 	must(h.t, err)
 	h.locked(func() { h.commits[revision] = commit })
-	h.propose(store.Command{AcceptStacks: accept})
+	if command := (store.Command{AcceptStacks: accept}); h.unrecorded {
+		h.propose(command)
+	} else {
+		h.propose(h.Store.Recorded(command))
+	}
 	return revision
 }
 
@@ -324,7 +329,7 @@ func (h *harness) acceptPreview(stack string, preview swarm.Preview) {
 	name := preview.Name + "-" + stack
 	head := swarm.Rendered{Revision: swarm.NewRevision("feature", preview.Ref), Content: swarm.Digest(name + " at " + preview.Ref)}
 	accept := &store.AcceptStacks{Stacks: []store.AcceptStack{{Name: swarm.StackName(name), Head: head, Preview: &preview}}}
-	if _, err := h.Store.Propose(h.t.Context(), store.Command{AcceptStacks: accept}); err != nil {
+	if _, err := h.Store.Propose(h.t.Context(), h.Store.Recorded(store.Command{AcceptStacks: accept})); err != nil {
 		h.t.Error(err)
 	}
 }

@@ -6,9 +6,8 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// Outcome returns the status to post for a commit, based on the stacks that the commit changed. It
-// matches the result of `gitswarm status --wait`. Failure reasons can quote container output, so
-// they are included only if the reasons flag is set.
+// Outcome returns the status to post for a commit that has no record, based on the stacks that it changed.
+// Failure reasons can quote container output, so they are included only if the reasons flag is set.
 func Outcome(snap status.Snapshot, commit string, reasons bool) forge.CommitState {
 	if state, ok := buildState(snap, commit, reasons); ok {
 		return state

@@ -12,8 +12,8 @@ import (
 
 const (
 	withStatus = "commit_status: {forge: gitea}\n"
-	pending    = "gitswarm pending: rollout in progress"
-	healthy    = "gitswarm success: stack shop is healthy"
+	pending    = "gitswarm pending: c-1: rollout in progress"
+	healthy    = "gitswarm success: c-1: stack shop is healthy"
 	settle     = 3 * debounceDelay // enough for a store change and the changes that it causes
 )
 
@@ -35,6 +35,7 @@ func TestEachStatusIsPostedOnceAcrossLeaders(t *testing.T) {
 		head := h.push(withStatus, "shop")
 		advance(debounceDelay - time.Millisecond)
 		h.wantCalls("HTTP")
+		advance(settle)
 		index := h.Store.View().Index()
 		advance(time.Minute)
 		read, write := "HTTP GET /commits/"+head.Commit()+"/status", "HTTP POST /statuses/"+head.Commit()
@@ -54,13 +55,15 @@ func TestEachStatusIsPostedOnceAcrossLeaders(t *testing.T) {
 		h.report()
 		h.push("")
 		advance(time.Minute)
-		h.wantCalls("HTTP", read)
+		h.wantCalls("HTTP")
+		equal(t, "progress without commit_status", h.source().Statuses, swarm.StatusProgress{})
 		h.wantStatuses(head, pending, healthy)
 		h.wantLog()
 	})
 }
 
-func TestStatusDescribesOnlyStacksOfTheCommit(t *testing.T) {
+func TestStatusWithoutRecordDescribesOnlyStacksOfTheCommit(t *testing.T) {
+	const pending = "gitswarm pending: rollout in progress"
 	type names = []swarm.StackName
 	phase := func(phase swarm.Phase) func(*harness) {
 		return func(h *harness) { h.finishRollout("shop", phase) }
@@ -101,6 +104,7 @@ func TestStatusDescribesOnlyStacksOfTheCommit(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			run(t, func(t *testing.T, h *harness) {
+				h.unrecorded = true
 				h.push("", "old")
 				head := h.push(tt.config, tt.stacks...)
 				tt.prepare(h)
@@ -117,14 +121,16 @@ func TestPendingCommitIsMarkedSuperseded(t *testing.T) {
 		h.report()
 		second := h.push(withStatus, "shop")
 		advance(settle)
-		h.wantStatuses(first, pending, "gitswarm pending: superseded by "+second.Short())
+		h.wantStatuses(first, pending, "gitswarm error: c-1: superseded by main@2222222 (c-2)")
 		h.wantLog()
 
 		h.forge.Forget(second.Commit())
 		third := h.push(withStatus, "shop")
 		advance(settle)
-		h.wantStatuses(third, pending)
-		h.wantLog("failed to report commit status")
+		h.wantStatuses(third, "gitswarm pending: c-3: rollout in progress")
+		advance(time.Hour)
+		h.wantLog("no longer accepts")
+		equal(t, "recorded error", h.source().Unreported, "")
 	})
 }
 
@@ -170,13 +176,13 @@ func TestRateLimitPausesReportsAndIsNotAnError(t *testing.T) {
 		h.wantCalls("HTTP")
 		equal(t, "recorded error", h.source().Unreported, "")
 		advance(statusInterval + settle)
-		h.wantStatuses(first, pending)
-		h.wantStatuses(second, pending)
+		h.wantStatuses(first, pending, "gitswarm failure: c-1: shop failed"+detailsHint)
+		h.wantStatuses(second, "gitswarm pending: c-2: rollout in progress")
 
 		h.forge.Limit(0, time.Now().Add(20*time.Second))
 		h.finishRollout("shop", swarm.PhaseHealthy)
 		advance(20*time.Second + statusInterval + settle) // less than forgeBackoff
-		h.wantStatuses(second, pending, healthy)
+		h.wantStatuses(second, "gitswarm pending: c-2: rollout in progress", "gitswarm success: c-2: stack shop is healthy")
 	})
 }
 
@@ -283,7 +289,7 @@ func TestStoreFailuresAreLogged(t *testing.T) {
 		h.review()()
 		h.wantLog(errInjected.Error())
 		h.report()
-		h.wantLog("failed to record forge error", "will retry")
+		h.wantLog("failed to record forge error", "will retry", "failed to record the progress")
 	})
 }
 

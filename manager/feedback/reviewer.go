@@ -212,6 +212,9 @@ func (r *round) currentState(ctx context.Context) reviews.State {
 	if r.repo.config == nil {
 		return s
 	}
+	if len(siblings(r.Store.View(), r.source)) > 0 {
+		s.Source = r.source.ID
+	}
 	s.Comment, s.Preview = r.repo.config.Comment, r.repo.config.Preview
 	for _, pull := range r.repo.open.All {
 		state, base := r.pullState(pull.Number), r.repo.head.Commit()

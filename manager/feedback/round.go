@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/gitsync"
+	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/util/netutil/retryafter"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
@@ -67,16 +68,13 @@ func (r *round) listOpen(ctx context.Context) (err error) {
 
 // runningPreviews returns the state of the source's previews.
 func (r *round) runningPreviews(ctx context.Context) (all []reviews.Running) {
-	for _, group := range previews.All(r.Store.View().Previews()) {
+	view := r.Store.View()
+	for _, group := range previews.All(view.Previews()) {
 		if group.Source != r.source.ID {
 			continue
 		}
 		preview := reviews.Running{Name: group.Name, Login: group.Login != "", Healthy: true}
 		for _, record := range group.Stacks {
-			phase := record.Rollout.Phase
-			if record.Rollout.To.Key() != record.Accepted.Key() {
-				phase = swarm.PhaseNone // the rollout has not started yet
-			}
 			preview.Commit = record.Accepted.Revision.Commit()
 			if record.AwaitsBuild() {
 				preview.Commit, preview.Building = record.Head.Revision.Commit(), true
@@ -84,9 +82,10 @@ func (r *round) runningPreviews(ctx context.Context) (all []reviews.Running) {
 					preview.BuildFailed = record.Name
 				}
 			}
-			preview.Healthy = preview.Healthy && phase == swarm.PhaseHealthy
+			outcome := acceptedOutcome(view, record)
+			preview.Healthy = preview.Healthy && outcome == changelog.Succeeded
 			preview.Idle = preview.Idle || record.IsIdle()
-			preview.Down = preview.Down || phase == swarm.PhaseFailed || phase == swarm.PhaseRolledBack
+			preview.Down = preview.Down || outcome.Failure()
 			if stack, err := r.contents(ctx, record.Accepted.Content); err == nil {
 				preview.URLs = append(preview.URLs, stack.URLs()...)
 			}
@@ -94,6 +93,22 @@ func (r *round) runningPreviews(ctx context.Context) (all []reviews.Running) {
 		all = append(all, preview)
 	}
 	return all
+}
+
+// acceptedOutcome returns the outcome of the newest change that deploys a stack's accepted revision. If
+// there is no record of one, it returns that of the rollout.
+func acceptedOutcome(view *store.View, stack swarm.StackRecord) changelog.Outcome {
+	outcome := changelog.Pending
+	if stack.Rollout.To.Key() == stack.Accepted.Key() {
+		outcome = changelog.OfPhase(stack.Rollout.Phase, "").Outcome
+	}
+	for change := range view.RecentChanges() {
+		part := change.Part(stack.Name)
+		if part != nil && part.Accepted() && part.To.Key() == stack.Accepted.Key() {
+			outcome = part.State.Outcome
+		}
+	}
+	return outcome
 }
 
 func (r *round) pullState(number int) *pullState {

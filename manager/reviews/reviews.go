@@ -32,6 +32,7 @@ type State struct {
 	Open    []PullRequest
 	Done    []swarm.Review
 	Running []Running
+	Source  swarm.SourceID // set if suggested commands must name it, because another source has the same repository
 }
 
 // A PullRequest is an open pull request.

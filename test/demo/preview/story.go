@@ -169,7 +169,7 @@ func (s *stage) failingChange(ctx context.Context) error {
 		return err
 	}
 	s.Say("the pull request is merged anyway, and the cluster rolls it back")
-	if _, err := s.mergeExpectingFailure(ctx, number, "rolled-back"); err != nil {
+	if _, err := s.mergeExpectingFailure(ctx, number, "rolled back"); err != nil {
 		return err
 	}
 	if err := s.waitForRemoval(ctx, fmt.Sprintf("pr-%d", number)); err != nil {

@@ -1,0 +1,199 @@
+package feedback
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/gitswarm/gitswarm/internal/changelog"
+	"github.com/gitswarm/gitswarm/manager/forge"
+	"github.com/gitswarm/gitswarm/manager/status"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+const detailsHint = "; run `gitswarm status` for details"
+
+// A commitStatus is what the forge should show for a commit.
+type commitStatus struct {
+	forge.StatusOptions
+	state string
+	plain string // quotes nothing, so that it can replace a description that the forge rejects
+	text  string // the description
+	open  bool   // it may still change without a new change
+}
+
+// statusOf presents the result of a commit. Reasons can quote container output, so they are optional.
+func statusOf(view *store.View, result changelog.Change, reasons bool) commitStatus {
+	state := result.State()
+	s := commitStatus{state: forge.Failure, open: !state.Outcome.Final()}
+	var summary, details string
+	switch part := decisivePart(result); {
+	case result.Refusal != "":
+		summary, details = "the commit was refused", explanation(state, reasons)
+	case part == nil:
+		s.state = forge.Success
+		summary, s.open = unchangedText(view, result)
+	case part.State.Outcome.Failure():
+		summary, details = failureText(view, part, reasons)
+	case s.open:
+		s.state = forge.Pending
+		summary, details = pendingText(view, part, reasons)
+	case state.Outcome == changelog.Superseded:
+		summary, s.Canceled = supersededText(view, part), true
+	default:
+		s.state = forge.Success
+		summary, details = successText(result), evidence(analysesOf(view, result.Parts...), false)
+	}
+	s.plain = result.ID.String() + ": " + summary // first, where truncation spares it
+	s.text = s.plain + details
+	if cluster, _ := view.Cluster(); cluster.Settings.API.Domain != "" {
+		s.URL = "https://" + cluster.Settings.API.Domain + changelog.PagePath(result.ID)
+	}
+	return s
+}
+
+// decisivePart returns the part that failed first, or else the one that has the state of the whole change.
+func decisivePart(result changelog.Change) *changelog.Part {
+	failed := slices.DeleteFunc(slices.Clone(result.Parts), func(p *changelog.Part) bool { return !p.State.Outcome.Failure() })
+	if len(failed) > 0 {
+		return slices.MinFunc(failed, func(a, b *changelog.Part) int { return a.Ended.Compare(b.Ended) })
+	}
+	outcome := result.State().Outcome
+	for _, part := range result.Parts {
+		if part.State.Outcome == outcome {
+			return part
+		}
+	}
+	return nil
+}
+
+func explanation(state changelog.State, reasons bool) string {
+	if reasons && state.Reason != "" {
+		return ": " + state.Reason
+	}
+	return detailsHint
+}
+
+func failureText(view *store.View, part *changelog.Part, reasons bool) (summary, details string) {
+	name, details := string(part.Stack), explanation(part.State, reasons)
+	if !reasons { // a reason includes both
+		details = failedStep(view, part) + evidence(analysesOf(view, part), true) + details
+	}
+	switch {
+	case part.State.Cause == changelog.BuildFailed:
+		return "build of " + name + " failed", details
+	case part.State.Cause == changelog.Refused:
+		return name + " was refused", details
+	case part.State.Cause == changelog.Quarantined:
+		return name + " has failed with this content before", details
+	case part.State.Outcome == changelog.RolledBack:
+		return name + " was rolled back", details
+	}
+	return name + " failed", details
+}
+
+// failedStep returns the step at which a part's build failed, as a suffix for a status text, or "".
+func failedStep(view *store.View, part *changelog.Part) string {
+	stack, _ := view.Stack(part.Stack)
+	if part.State.Cause != changelog.BuildFailed || stack.Head.Revision != part.To.Revision {
+		return ""
+	}
+	if build, _ := (status.Snapshot{Build: view.Build}).BlockingBuild(stack); build.FailedStep() != "" {
+		return ": " + build.FailedStep()
+	}
+	return ""
+}
+
+// pendingText leaves out steps and counts, because forges limit the number of statuses per commit.
+func pendingText(view *store.View, part *changelog.Part, reasons bool) (summary, details string) {
+	switch stack, _ := view.Stack(part.Stack); {
+	case part.State.Cause == changelog.Building:
+		return "building images", ""
+	case part.State.Cause == changelog.Unapproved:
+		return "waiting for approval", explanation(part.State, reasons)
+	case part.State.Cause == changelog.Suspended:
+		return string(part.Stack) + " is suspended", detailsHint
+	case part.State.Outcome == changelog.Waiting && stack.Held() && !stack.Problem.Hold.Opens.IsZero():
+		return string(part.Stack) + " is held until " + stack.Problem.Hold.Opens.UTC().Format("Mon 2 Jan 15:04 MST"), ""
+	case part.State.Outcome == changelog.Waiting:
+		return string(part.Stack) + " is held", explanation(part.State, reasons)
+	case stack.Rollout.ID == part.Rollout && stack.Rollout.HoldsCanary():
+		return "canary in progress", ""
+	}
+	return "rollout in progress", ""
+}
+
+func supersededText(view *store.View, part *changelog.Part) string {
+	stack, _ := view.Stack(part.Stack)
+	switch next, _ := view.Change(part.SupersededBy); {
+	case next.Kind == changelog.Commit:
+		return fmt.Sprintf("superseded by %s (%s)", next.Revision.Short(), next.ID)
+	case part.SupersededBy != 0:
+		return "superseded by " + part.SupersededBy.String()
+	case stack.Name == "":
+		return "superseded: " + string(part.Stack) + " was removed or renamed"
+	}
+	return "superseded by a later change"
+}
+
+func successText(result changelog.Change) string {
+	if part := result.Parts[0]; len(result.Parts) == 1 && part.Removes {
+		return "stack " + string(part.Stack) + " was removed"
+	}
+	var names []swarm.StackName
+	for _, part := range result.Parts {
+		names = append(names, part.Stack)
+	}
+	return healthyText(names)
+}
+
+// unchangedText describes a commit that changes no stack. It contains the commits before it, so the text
+// says if one of them is not deployed. It is open while that one is.
+func unchangedText(view *store.View, result changelog.Change) (text string, open bool) {
+	text = "no stacks changed"
+	earlier := make(map[swarm.StackName]swarm.Revision)
+	for change := range view.RecentChanges() {
+		if change.Kind == changelog.Commit && change.Source == result.Source && change.ID < result.ID {
+			for _, part := range change.Parts {
+				earlier[part.Stack] = change.Revision
+			}
+		}
+	}
+	results := make(map[swarm.Revision]changelog.Change)
+	for stack := range view.EachStack() {
+		if stack.Source != result.Source {
+			continue
+		}
+		revision, recorded := earlier[stack.Name]
+		if !recorded {
+			revision = stack.Head.Revision
+		}
+		if _, cached := results[revision]; !cached {
+			results[revision], _ = view.CommitResult(result.Source, revision.Commit())
+		}
+		but := fmt.Sprintf("no stacks changed, but %s from %s ", stack.Name, revision.Short())
+		switch part := results[revision].Part(stack.Name); {
+		case part == nil && stack.Head.Content != stack.Healthy.Content: // older than the recent changes
+			return but + "is not deployed", false
+		case part == nil, !recorded, part.State.Outcome == changelog.Succeeded:
+		case part.State.Outcome.Final():
+			return but + "was not deployed: " + string(part.State.Outcome), false
+		case !open:
+			text, open = "no stacks changed, but "+revision.Short()+" is not deployed yet", true
+		}
+	}
+	return text, open
+}
+
+// analysesOf returns the request counts of the parts' rollouts, as far as their stacks still have them.
+func analysesOf(view *store.View, parts ...*changelog.Part) (all []swarm.Analysis) {
+	for _, part := range parts {
+		stack, _ := view.Stack(part.Stack)
+		if at := slices.IndexFunc(stack.History, func(e swarm.Ended) bool { return e.ID == part.Rollout }); at >= 0 {
+			all = append(all, stack.History[at].Analyses...)
+		} else if stack.Rollout.ID == part.Rollout {
+			all = append(all, stack.Rollout.Analyses...)
+		}
+	}
+	return all
+}

@@ -1,0 +1,195 @@
+package feedback
+
+import (
+	"bytes"
+	"io"
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/changelog"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+const rolledBack = "gitswarm failure: c-1: shop was rolled back" + detailsHint
+
+// wantShown waits for the reporter, and checks the newest status of a commit.
+func (h *harness) wantShown(revision swarm.Revision, want string) {
+	h.t.Helper()
+	advance(settle)
+	got := ""
+	for _, s := range h.forge.Statuses(revision.Commit()) {
+		got = s.Context + " " + s.State + ": " + s.Text
+	}
+	equal(h.t, "status of "+revision.Short(), got, want)
+}
+
+// moveHead makes a source read a commit that was pushed before.
+func (h *harness) moveHead(source swarm.SourceID, head swarm.Revision, stacks ...store.AcceptStack) {
+	h.t.Helper()
+	accept := &store.AcceptStacks{Source: source, Status: swarm.SourceStatus{Head: head}, Stacks: stacks}
+	h.propose(h.Store.Recorded(store.Command{AcceptStacks: accept}))
+}
+
+func TestPushDuringRolloutHidesNeitherItsFailureNorItsRetry(t *testing.T) {
+	run(t, func(t *testing.T, h *harness) {
+		broken := h.push(withStatus, "blog", "shop")
+		h.report()
+		readme := h.push(withStatus)
+		const unchanged = "gitswarm success: c-2: no stacks changed"
+		h.wantShown(readme, unchanged+", but main@1111111 is not deployed yet")
+		h.finishRollout("shop", swarm.PhaseRolledBack)
+		h.wantShown(broken, rolledBack) // while blog is still open
+		h.wantShown(readme, unchanged+", but shop from main@1111111 was not deployed: rolled-back")
+		h.finishRollout("blog", swarm.PhaseHealthy)
+		advance(settle)
+		h.wantStatuses(broken, pending, rolledBack)
+
+		h.propose(h.Store.Recorded(store.Command{Operate: &store.Operate{Stack: "shop", Retry: true}}))
+		h.wantShown(broken, "gitswarm pending: c-3: rollout in progress")
+		h.finishRollout("shop", swarm.PhaseHealthy)
+		h.wantShown(broken, "gitswarm success: c-3: all changed stacks are healthy")
+		h.wantShown(readme, unchanged)
+	})
+}
+
+func TestStatusesOutlastAnOutageAndAnElectionAndThenCostNothing(t *testing.T) {
+	run(t, func(t *testing.T, h *harness) {
+		first := h.push(withStatus, "shop")
+		stop := h.report()
+		h.fail("HTTP", errInjected)
+		h.finishRollout("shop", swarm.PhaseRolledBack)
+		second := h.push(withStatus, "shop")
+		advance(settle)
+		stop()
+		third := h.push(withStatus, "shop")
+		h.finishRollout("shop", swarm.PhaseFailed)
+		h.fail("HTTP", nil)
+		stop = h.report()
+		h.wantStatuses(first, pending, rolledBack)
+		h.wantStatuses(second, "gitswarm error: c-2: superseded by main@3333333 (c-3)")
+		h.wantStatuses(third, "gitswarm failure: c-3: shop failed"+detailsHint)
+
+		stop()
+		h.take("HTTP")
+		index := h.Store.View().Index()
+		h.report()
+		advance(time.Minute)
+		h.wantCalls("HTTP")
+		equal(t, "log index", h.Store.View().Index(), index)
+	})
+}
+
+func TestGreenCommitTurnsRedIfItFailsAfterAForcePush(t *testing.T) {
+	run(t, func(t *testing.T, h *harness) {
+		h.report()
+		first := h.push(withStatus, "shop")
+		h.finishRollout("shop", swarm.PhaseHealthy)
+		h.wantShown(first, healthy)
+		shop, _ := h.Store.View().Stack("shop")
+		h.push(withStatus, "shop")
+		h.finishRollout("shop", swarm.PhaseHealthy)
+		h.moveHead("infra", first, store.AcceptStack{Name: "shop", Head: shop.Head})
+		h.finishRollout("shop", swarm.PhaseFailed)
+		h.wantShown(first, "gitswarm failure: c-3: shop failed"+detailsHint)
+	})
+}
+
+func TestVariableThatRepairsACommitTurnsItGreen(t *testing.T) {
+	run(t, func(t *testing.T, h *harness) {
+		head := h.push(withStatus, "shop")
+		h.finishRollout("shop", swarm.PhaseRolledBack)
+		h.propose(h.Store.Recorded(store.Command{PutVariables: &store.PutVariables{Stack: "shop", Content: "values"}}))
+		h.report()()
+		h.wantShown(head, rolledBack)
+		h.moveHead("infra", head, store.AcceptStack{Name: "shop", Head: swarm.Rendered{Revision: head, Content: "fixed", Variables: "values"}})
+		h.finishRollout("shop", swarm.PhaseHealthy)
+		h.report()
+		h.wantShown(head, "gitswarm success: c-2: stack shop is healthy")
+	})
+}
+
+func TestRefusedCommitIsRedEvenIfTheLeaderHasNoOtherCommit(t *testing.T) {
+	run(t, func(t *testing.T, h *harness) {
+		head, refused := h.push(withStatus), swarm.NewRevision("main", "bad")
+		h.report()()
+		delete(h.commits, head)
+		status := swarm.SourceStatus{Head: head, Refused: []swarm.Revision{refused}, RefusedReason: "unknown key"}
+		h.propose(h.Store.Recorded(store.Command{SawSource: &store.SawSource{Source: "infra", Status: status}}))
+		h.report()
+		h.wantStatuses(refused, "gitswarm failure: c-2: the commit was refused"+detailsHint)
+	})
+}
+
+func TestEnablingStatusesDoesNotReportThePast(t *testing.T) {
+	run(t, func(t *testing.T, h *harness) {
+		old := h.push("")
+		advance(time.Minute)
+		head := h.push(withStatus)
+		h.report()
+		h.wantStatuses(old)
+		h.wantStatuses(head, "gitswarm success: c-2: no stacks changed")
+	})
+}
+
+func TestCommitsFromBeforeAnUpgradeReachAFinalStatus(t *testing.T) {
+	run(t, func(t *testing.T, h *harness) {
+		h.unrecorded = true
+		first := h.push(withStatus, "shop")
+		h.report()
+		second := h.push(withStatus, "shop")
+		h.wantShown(first, "gitswarm error: superseded by main@2222222")
+		h.unrecorded = false
+		h.wantShown(h.push(withStatus), "gitswarm success: c-1: no stacks changed, but shop from main@2222222 is not deployed")
+		h.finishRollout("shop", swarm.PhaseFailed)
+		h.wantShown(second, "gitswarm failure: failed"+detailsHint)
+	})
+}
+
+func TestSourcesOfOneRepositoryKeepDistinctNames(t *testing.T) {
+	run(t, func(t *testing.T, h *harness) {
+		head, next := h.push(withStatus), h.push(withStatus)
+		h.moveHead("infra", head)
+		advance(time.Second)
+		other := swarm.Source{ID: "apps", URL: "git@forge.invalid:team/stacks", Credential: h.source().Credential}
+		h.propose(store.Command{PutSource: &other})
+		h.moveHead("apps", head)
+		h.report()()
+		h.wantStatuses(head, "gitswarm success: c-3: no stacks changed", "gitswarm/main success: c-4: no stacks changed")
+		equal(t, "comment label", commentLabel(h.Store.View(), h.source()), "infra")
+
+		h.propose(store.Command{RemoveSource: new(swarm.SourceID("infra"))})
+		h.propose(store.Command{PutSource: &other})
+		h.moveHead("apps", next)
+		h.report()
+		h.wantShown(next, "gitswarm/main success: c-5: no stacks changed")
+	})
+}
+
+// pickyForge rejects the statuses that quote a container.
+type pickyForge struct{ *harness }
+
+func (f pickyForge) RoundTrip(req *http.Request) (*http.Response, error) {
+	body, _ := io.ReadAll(req.Body)
+	if req.Body = io.NopCloser(bytes.NewReader(body)); bytes.Contains(body, []byte("container output")) {
+		return &http.Response{StatusCode: http.StatusUnprocessableEntity, Body: http.NoBody}, f.called(req.Context(), "Rejected", string(body))
+	}
+	return f.harness.RoundTrip(req)
+}
+
+func TestRejectedStatusIsPostedOnceWithoutItsReasonAndLink(t *testing.T) {
+	run(t, func(t *testing.T, h *harness) {
+		cluster, _ := h.Store.View().Cluster()
+		cluster.Settings.API.Domain = "cluster.example.org"
+		h.propose(store.Command{PutCluster: &cluster})
+		h.Client = pickyForge{h}
+		head := h.push("commit_status: {forge: gitea, reasons: true}\n", "blog", "shop")
+		h.finishRollout("shop", swarm.PhaseFailed)
+		h.report()()
+		h.report()
+		h.wantStatuses(head, "gitswarm failure: c-1: shop failed")
+		h.wantCalls("Rejected", `Rejected {"context":"gitswarm","description":"c-1: shop failed: container output",`+
+			`"state":"failure","target_url":"https://cluster.example.org`+changelog.PagePath(1)+`"}`)
+	})
+}
