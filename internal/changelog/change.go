@@ -218,8 +218,8 @@ func OfCommit(changes []Change) (result Change, found bool) {
 		for _, part := range change.Parts {
 			earlier := parts[part.Stack]
 			unsuccessful := earlier != nil && earlier.State.Outcome.Final() && earlier.State.Outcome != Succeeded
-			repeatsFailure := part.State.Cause == Quarantined
-			if change.Kind == Commit || unsuccessful && !repeatsFailure {
+			addsNothing := part.State.Cause == Quarantined || part.State.Outcome == Superseded
+			if change.Kind == Commit || unsuccessful && !addsNothing {
 				parts[part.Stack], result.ID, result.Ended = part, change.ID, change.Ended
 			}
 		}

@@ -14,11 +14,12 @@ func TestResultOfACommitWithSeveralAttempts(t *testing.T) {
 		first, second Change
 		want          Outcome
 	}{
-		"a retry replaces a failure":         {attempt(Commit, RolledBack), attempt(Retry, Succeeded), Succeeded},
-		"a variable reopens a refusal":       {attempt(Commit, Failed), attempt(Variables, Running), Running},
-		"a bad variable leaves a success":    {attempt(Commit, Succeeded), attempt(Variables, RolledBack), Succeeded},
-		"a force-push replaces a success":    {attempt(Commit, Succeeded), attempt(Commit, RolledBack), RolledBack},
-		"an untouched stack stays a failure": {attempt(Commit, RolledBack), Change{Kind: Commit}, RolledBack},
+		"a retry replaces a failure":          {attempt(Commit, RolledBack), attempt(Retry, Succeeded), Succeeded},
+		"an overtaken retry leaves a failure": {attempt(Commit, RolledBack), attempt(Retry, Superseded), RolledBack},
+		"a variable reopens a refusal":        {attempt(Commit, Failed), attempt(Variables, Running), Running},
+		"a bad variable leaves a success":     {attempt(Commit, Succeeded), attempt(Variables, RolledBack), Succeeded},
+		"a force-push replaces a success":     {attempt(Commit, Succeeded), attempt(Commit, RolledBack), RolledBack},
+		"an untouched stack stays a failure":  {attempt(Commit, RolledBack), Change{Kind: Commit}, RolledBack},
 	} {
 		if result, _ := OfCommit([]Change{test.first, test.second}); result.State().Outcome != test.want {
 			t.Errorf("%s: got %+v, want %s", name, result.State(), test.want)

@@ -1,6 +1,7 @@
 package changelog
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -193,7 +194,7 @@ func OfPhase(phase swarm.Phase, why string) State {
 func (p *Part) blockedBy(stack Stack) State {
 	switch problem := stack.Problem; problem.Kind {
 	case swarm.ProblemLoad, swarm.ProblemPolicy:
-		return State{Failed, Refused, problem.Text}
+		return State{Failed, Refused, refusalOf(problem)}
 	case swarm.ProblemQuarantine:
 		return State{Failed, Quarantined, problem.Text}
 	case swarm.ProblemBuildFailed:
@@ -214,4 +215,13 @@ func (p *Part) blockedBy(stack Stack) State {
 	default:
 		return State{Outcome: Pending, Reason: problem.Text}
 	}
+}
+
+// refusalOf returns the first reason for a refusal, with its file and line.
+func refusalOf(problem *swarm.Problem) string {
+	if len(problem.Refuse) == 0 || problem.Refuse[0].File == "" {
+		return problem.Text
+	}
+	first := problem.Refuse[0]
+	return fmt.Sprintf("%s:%d: %s", first.File, max(first.Line, 1), first.Text)
 }
