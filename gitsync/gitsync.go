@@ -54,7 +54,7 @@ type Syncer struct {
 	maxPack int64
 	facts   *objectCache // of all stores: several may be of one repository
 
-	pollLocal bool // false except in tests
+	testRepository string // if set, the local repository that is polled for every source
 
 	mu      sync.Mutex
 	stores  map[string]*store        // by folder
@@ -75,7 +75,7 @@ type Commit struct {
 }
 
 func init() {
-	testhook.PollLocal = func(s *Syncer) { s.pollLocal = true }
+	testhook.PollLocal = func(s *Syncer, dir string) { s.testRepository = dir }
 }
 
 // New returns a Syncer that keeps its objects below c.Dir.
@@ -252,10 +252,13 @@ func (s *Syncer) open(source swarm.Source, credential swarm.Credential) (linkedO
 	if err := checkBranch(source.Branch); err != nil {
 		return linkedOrigin{}, err
 	}
+	if s.testRepository != "" {
+		where = location{scheme: schemeLocal, path: s.testRepository}
+	}
 	access := submoduleAccess{syncer: s, source: source, where: where}
 	if where.scheme == schemeLocal {
 		from := newLocal(where.path, source.Branch, s.log)
-		from.pollOnly = s.pollLocal
+		from.pollOnly = s.testRepository != ""
 		return linkedOrigin{from, localLarge{where.path}, access}, nil
 	}
 	return linkedOrigin{newRemote(s, source, where, credential), s.largeServer(source, where), access}, nil

@@ -47,6 +47,7 @@ type Config struct {
 	Leader     manager.Config                                 // required: Syncer
 	Secrets    secrets.Provider                               // optional: provider of external secrets that are not set in the cluster
 	Records    certificates.Records                           // optional: creates DNS records for wildcard certificates
+	Forges     http.RoundTripper                              // optional: reaches the APIs of forges
 	Log        *slog.Logger                                   // optional
 }
 
@@ -124,7 +125,7 @@ func Manager(c Config) (_ *Parts, err error) {
 	p.News = notify.New(notify.Config{Store: p.Store, Log: p.log, Keyspaces: operator.New(p.Store, p.KV).Usage})
 	forges := feedback.Config{Store: p.Store, Blobs: p.Blobs, Commits: c.Leader.Syncer, Secrets: p.Secrets, Log: p.log}
 	forges.Client = site.FencedTransport{
-		Inner: &retryafter.Transport{Inner: http.DefaultTransport}, // shared, so that all sources back off from a rate-limited forge
+		Inner: &retryafter.Transport{Inner: cmp.Or(c.Forges, http.DefaultTransport)}, // shared, so that all sources back off from a rate-limited forge
 		Check: func(ctx context.Context) error { return p.Leader.CheckCurrent(ctx) },
 	}
 	c.Leader.Feedback = reporters{feedback.New(forges), p.News}

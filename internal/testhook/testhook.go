@@ -10,8 +10,8 @@ var (
 	// SetRegistryTransport replaces the network for registries without a CA of their own.
 	SetRegistryTransport any // func(*registry.Config, http.RoundTripper)
 
-	// PollLocal polls local repositories instead of using inotify, which blocks virtual time.
-	PollLocal any // func(*gitsync.Syncer)
+	// PollLocal polls one local repository for every source. Sockets and inotify block virtual time.
+	PollLocal any // func(s *gitsync.Syncer, dir string)
 
 	// LoadInProcess loads Compose files without the sandboxed child process, and so without limits.
 	LoadInProcess any // func(*compose.Limits)

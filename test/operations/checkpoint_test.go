@@ -133,6 +133,9 @@ func cloneVariables(all map[string]map[string]string) map[string]map[string]stri
 // rewind makes the user expect what they expected at a checkpoint. Git keeps its later commits.
 func (w *world) rewind(cp *checkpoint) {
 	w.noSecret, w.grants, w.variables, w.passwords = cp.noSecret, maps.Clone(cp.grants), cloneVariables(cp.variables), maps.Clone(cp.passwords)
+	w.pushes = nil
+	clear(w.outcomes)
+	clear(w.planned)
 	clear(w.proven)
 	clear(w.data.ledgers)
 	clear(w.data.contents)

@@ -22,7 +22,9 @@ func (w *world) check(c *command) {
 	w.checkProgress()
 	w.checkBudget()
 	w.checkSpread()
-	w.overlap = nil
+	w.checkDomains()
+	w.checkOutcomes()
+	w.overlap, w.hurried, w.reviewed = nil, nil, w.pendingPlan()
 	w.checkData()
 	if w.sites != nil {
 		w.checkBucket()
@@ -351,7 +353,9 @@ func (w *world) checkPlans(plans []plan) {
 				continue
 			}
 			_, inGit := w.git.deployed()[st.Name]
-			if inGit && ((said == "policy") != (is == "policy") || (said == "load") != (is == "load")) {
+			differs := (said == "policy") != (is == "policy") || (said == "load") != (is == "load")
+			unfounded := said != "" && said != "building" && is == "" && st.Sync == "synced"
+			if inGit && (differs || unfounded) {
 				w.fail("plan of refusals", "for %s, the plan had the problem %q, and the push has %q", st.Name, said, is)
 			}
 			w.checkSteps(st, planned, p.text)
@@ -426,6 +430,7 @@ func (w *world) checkSteps(st api.Stack, planned api.PlannedStack, text string) 
 		replaced := !slices.Equal(w.before.ids(s.ID), w.ids(s.ID))
 		builds := slices.ContainsFunc(planned.Steps, func(step api.Step) bool { return step.Verb == "build" })
 		if w.applies("plan of steps", w.before.skipUnlessAtRest(st.Name), w.skipInOutage(), w.skipInOverlap(),
+			skipIf(s.Starts != nil, "a cron job has no containers to replace"),
 			skipIf(builds && !replaced, "a build may yield the same image")) && replaced != announced {
 			w.fail("plan of steps", "the containers of %s changed: %v, but the plan was %v", s.ID, replaced, planned.Steps)
 		}

@@ -14,13 +14,17 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// cluster is the system under test. Its nodes are called n1, n2 and so on, and n1 is the manager
+// cluster is the system under test. Its nodes are called n1, n2 and so on, and n1 is a manager
 // until the site is lost.
 type cluster interface {
 	// gitswarm runs the CLI.
 	gitswarm(invocation) result
 	// dial connects to the manager's control socket.
 	dial(context.Context) (net.Conn, error)
+	// leader waits until the managers have a leader, and returns its node.
+	leader() string
+	// request asks a node's reverse proxy for a domain, and returns the service that responded.
+	request(node, domain string) (service string, err error)
 	// containers lists what runs, without asking gitswarm.
 	containers() []container
 	// starts returns what ran at the moment of each container's start since the last call.

@@ -103,6 +103,9 @@ func (w *world) run(in invocation) *command {
 	if after := followUps[c.name]; after != nil {
 		after(w, c)
 	}
+	if w.hurrying {
+		return c
+	}
 	w.settle()
 	w.noteRequestsOf(c)
 	w.checkEffect(c)
@@ -135,6 +138,10 @@ func (w *world) expand(c *command) (args []string) {
 		case strings.HasPrefix(word, "<"):
 			c.stdin = word[1:]
 			continue
+		case word == "REPO" && w.forge != nil && args[0] == "source":
+			word = w.forge.url
+		case word == "REVIEWED":
+			word = w.reviewed
 		case word == "REPO":
 			word = string(w.repo)
 		case word == "TREE":
@@ -286,12 +293,14 @@ func (w *world) runSuggested(where invocation, args []string, blocked ...string)
 const maxRemedies = 4
 
 func (w *world) failSuggestion(c *command) {
+	lacksGrant := c.is("restart") && c.wasRefused() && strings.Contains(c.text(), "`gitswarm policy grant ")
 	// Status must not offer an approval that admission refuses.
 	needsCommit := c.is("source rm", "retry", "start") && c.wasRefused()
 	emptyCopy := c.is("volume undo") && c.has("--node") && strings.Contains(c.text(), "it was empty")
 	if w.applies("suggestion", skipIf(needsCommit, "admission refuses what only a commit can fix"),
 		skipIf(c.is("approve") && strings.Contains(c.text(), "the plan is out of date"), outdatedPlanIsOffered),
-		skipIf(emptyCopy, "the replica had written nothing to bring back")) {
+		skipIf(emptyCopy, "the replica had written nothing to bring back"),
+		skipIf(lacksGrant, "the remedy is a grant for one service, which the model lacks")) {
 		w.fail("suggestion", "the suggested command gitswarm %s fails, and names no remedy that helps: %s", strings.Join(c.args, " "), c.text())
 	}
 }

@@ -50,6 +50,12 @@ func (w *world) files(r repository) map[string]string {
 	if r.listed {
 		files["gitswarm.yaml"] = environments(r)
 	}
+	if w.forge != nil {
+		files["gitswarm.yaml"] += forgeSetting
+	}
+	if r.readme != "" {
+		files["README.md"] = r.readme
+	}
 	return files
 }
 
@@ -104,6 +110,9 @@ func (w *world) compose(name string, st stack) string {
 			keys["image"] = w.image(s["image"], s["tag"])
 		}
 		text += "  " + serviceName + ":\n" + yaml("    ", keys)
+		if s.has("cron") {
+			text += w.cronJob(name, serviceName, s)
+		}
 	}
 	for _, section := range sortedKeys(top) {
 		if len(top[section]) > 0 {
@@ -168,6 +177,7 @@ func serviceKeys(stackName, name string, s service, top map[string]object) objec
 		}
 	}
 	replicaKeys(s, keys)
+	webKeys(s, keys)
 	if s.ownsVolume() && s.has("backup") {
 		own["backup"] = object{"keep": 20}
 	}

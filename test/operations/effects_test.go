@@ -26,6 +26,7 @@ var followUps = map[string]func(*world, *command){
 			w.tree = w.git.clone()
 			w.tree.edit("set", c.target(), []string{"tag=" + releasedTag(c)})
 			w.pushed()
+			w.fetch()
 		}
 	},
 	"volume restore": (*world).noteRestore,
@@ -179,6 +180,7 @@ var effects = map[string]func(*world, *command) string{
 	"release": func(w *world, c *command) string {
 		return each(w.of(c.target()), "runs another version", func(k container) bool { return k.env["VERSION"] == releasedTag(c) })
 	},
+	"var set": deliversValues, "var import": deliversValues,
 	"var rm": func(w *world, c *command) string {
 		delete(w.variables[c.stack()], c.operand(1))
 		return each(w.of(c.stack()), "still has the variable", func(k container) bool {

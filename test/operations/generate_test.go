@@ -158,8 +158,8 @@ type generator struct {
 	replicated bool // the sequence has replicas and quorum groups
 }
 
-// header chooses the cluster for a seed.
-func header(seed uint64, isReal bool) string {
+// clusterSize chooses the nodes for a seed, and whether they have a backup target.
+func clusterSize(seed uint64, isReal bool) string {
 	switch {
 	case *replicasFlag && isReal:
 		return "nodes 3"
@@ -180,6 +180,7 @@ func generate(w *world, seed uint64, steps int) {
 	g := &generator{world: w, rand: rand.New(rand.NewPCG(seed, 0))}
 	g.chooseSubset()
 	g.chooseReplicas()
+	g.chooseDelivery()
 	g.begin()
 	disasters := g.planDisasters(steps)
 	for ; steps >= 0 && !w.done(); steps-- {
@@ -262,6 +263,7 @@ func (g *generator) begin() {
 		g.play("gitswarm secret set api_key <{password}")
 	}
 	g.addReplicas()
+	g.addSite()
 	g.step("commit")
 	g.step(g.addSource())
 	if g.chance(50) && !g.done() {
@@ -323,7 +325,7 @@ func (g *generator) play(template string) bool {
 		case isCommit && g.local:
 			g.step("edit " + edit)
 			g.step("in " + g.value("git-stack") + " gitswarm up")
-		case isCommit && g.overlap == nil && g.chance(10): // the next commit has several changes
+		case isCommit && g.overlap == nil && g.hurried == nil && g.chance(10): // the next commit has several changes
 			g.step("edit " + edit)
 		default:
 			g.step(line)
@@ -345,7 +347,7 @@ func (g *generator) value(kind string) string {
 	case "node":
 		list = g.nodes
 	case "worker":
-		list = g.nodes[1:]
+		list = g.nodes[g.managers:]
 	case "git-stack":
 		list = sortedKeys(g.tree.stacks)
 	case "shop-service":
@@ -380,7 +382,7 @@ func (g *generator) value(kind string) string {
 		list = sortedKeys(g.data.aside)
 	case "volume", "backed-up":
 		list = slices.DeleteFunc(g.volumes(), func(string) bool { return kind == "backed-up" && len(g.data.backups) == 0 })
-	case "service", "db", "released", "tagged-stack", "location", "renamed-volume", "owned-volume":
+	case "service", "db", "released", "tagged-stack", "location", "renamed-volume", "owned-volume", "web", "site":
 		list = g.fromServices(kind)
 	case "replicated", "member", "copy", "move", "member-volume", "crowded":
 		list = g.fromReplicas(kind)
@@ -395,6 +397,8 @@ func (g *generator) fromServices(kind string) (list []string) {
 	for _, name := range sortedKeys(services) {
 		switch s := services[name]; {
 		case kind == "service", kind == "db" && s["image"] == "db":
+			list = append(list, name)
+		case kind == "web" && s.has("web"), kind == "site" && s.has("domain"):
 			list = append(list, name)
 		case kind == "released" && !g.tree.listed && g.inputs(g.tree, stackOf(name)) == g.inputs(g.git, stackOf(name)):
 			list = append(list, name+"=REGISTRY/"+s["image"])

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -35,10 +36,10 @@ func (r bareRepo) setBranch(branch, commit string) {
 	must(os.Rename(filepath.Join(string(r), "next"), filepath.Join(string(r), "refs", "heads", branch)))
 }
 
-// commit stores a child of main, and moves no branch.
-func (r bareRepo) commit(files map[string]string, message string) string {
+// commit stores a commit, and moves no branch.
+func (r bareRepo) commit(parent string, files map[string]string, message string) string {
 	text := fmt.Sprintf("tree %x\n", r.tree(files))
-	if parent := r.head(); parent != "" {
+	if parent != "" {
 		text += "parent " + parent + "\n"
 	}
 	who := fmt.Sprintf("Example <example@example.org> %d +0000", time.Now().Unix())
@@ -66,13 +67,18 @@ func (r bareRepo) tree(files map[string]string) []byte {
 	return r.object("tree", text)
 }
 
+// compressors are reused because each allocates about a megabyte.
+var compressors = sync.Pool{New: func() any { z, _ := zlib.NewWriterLevel(nil, zlib.NoCompression); return z }}
+
 func (r bareRepo) object(kind, content string) []byte {
 	data := fmt.Appendf(nil, "%s %d\x00%s", kind, len(content), content)
 	id := sha1.Sum(data)
 	path := filepath.Join(string(r), "objects", hex.EncodeToString(id[:1]), hex.EncodeToString(id[1:]))
 	if _, err := os.Stat(path); err != nil {
 		var packed bytes.Buffer
-		z, _ := zlib.NewWriterLevel(&packed, zlib.NoCompression)
+		z := compressors.Get().(*zlib.Writer)
+		defer compressors.Put(z)
+		z.Reset(&packed)
 		z.Write(data)
 		z.Close()
 		writeFile(path, packed.String())

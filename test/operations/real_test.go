@@ -7,6 +7,9 @@ import (
 	"errors"
 	"io"
 	"net"
+	"net/http"
+	"net/http/cgi"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -68,6 +71,10 @@ func TestReal(t *testing.T) {
 			w.addBackupTarget(c, s3)
 			defer w.sites.bucket.proxy.Close()
 		}
+		defer w.close()
+		if hasForge(header) {
+			defer c.serveForge(w)()
+		}
 		play(w)
 	}, 0, true)
 }
@@ -76,9 +83,10 @@ func TestReal(t *testing.T) {
 type realCluster struct {
 	*lab.Cluster
 	eventLog
-	site    atomic.Pointer[[]*lab.Host] // production; the first host is its manager
-	stop    context.CancelFunc
-	watcher sync.WaitGroup
+	site     atomic.Pointer[[]*lab.Host] // production; the first host is its manager
+	managers int
+	stop     context.CancelFunc
+	watcher  sync.WaitGroup
 }
 
 func newRealCluster(l *lab.Lab, header string) *realCluster {
@@ -86,14 +94,14 @@ func newRealCluster(l *lab.Lab, header string) *realCluster {
 	hosts, err := l.NewCluster(len(nodes))
 	must(err)
 	ctx, stop := context.WithCancel(context.Background())
-	c := &realCluster{Cluster: hosts, stop: stop}
+	c := &realCluster{Cluster: hosts, managers: managersOf(header), stop: stop}
 	pushImages(c)
 	c.setSite(slices.Clone(c.Hosts))
 	for _, h := range c.Hosts {
 		c.startHost(h)
 	}
 	if !local {
-		must(c.Form(1, lab.Typed(ctx)))
+		must(c.Form(managersOf(header), lab.Typed(ctx)))
 		_, err = lab.Typed(ctx)(c.Hosts[0], "cluster", "set", "--heartbeat", "2s", "--api-listen", "127.0.0.1:2380")
 		must(err)
 	}
@@ -174,12 +182,58 @@ func socketOf(h *lab.Host) func(context.Context) (net.Conn, error) {
 	}
 }
 
+// serveForge serves a world's repository and its commit statuses to the hosts.
+func (c *realCluster) serveForge(w *world) (stop func()) {
+	git, err := exec.LookPath("git")
+	must(err)
+	f := newForge()
+	f.Handle(forgePath+"/", &cgi.Handler{
+		Path: git, Args: []string{"-c", "uploadpack.allowAnySHA1InWant=true", "http-backend"}, Root: filepath.Dir(forgePath),
+		Env: []string{"GIT_PROJECT_ROOT=" + w.dir, "GIT_HTTP_EXPORT_ALL=1"},
+	})
+	server := httptest.NewServer(f)
+	address, stopForwarding, err := c.Forward(server.Listener.Addr().String())
+	must(err)
+	w.useForge(f, address)
+	return func() { stopForwarding(); server.Close() }
+}
+
+func (c *realCluster) leader() string {
+	if c.managers == 1 {
+		return c.host("").Name
+	}
+	var leader *lab.Host
+	must(lab.Poll(context.Background(), time.Minute, "the managers elect a leader", func() bool {
+		leader = c.Leader(context.Background())
+		return leader != nil
+	}))
+	return leader.Name
+}
+
+func (c *realCluster) request(node, domain string) (string, error) {
+	request, err := http.NewRequest(http.MethodGet, "http://"+c.host(node).Address, nil)
+	must(err)
+	request.Host = domain
+	response, err := c.Client().Do(request)
+	if err != nil {
+		return "", err
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	if response.StatusCode != http.StatusOK {
+		return "", errors.New(response.Status)
+	}
+	return strings.TrimSpace(string(body)), err
+}
+
 func (c *realCluster) registry() string { return c.Registry }
 
 // mainScript is the program of all images. The simulation imitates it in simulatedNode.behave.
-// A member of a quorum group takes a second before it serves, and the test sees it only from then on.
-const mainScript = `[ "$VERSION" != bad ] && [ "$MODE" != crash ] && [ ! -e /flags/outage ] || exit
+// A web server or quorum member takes a second before it serves, and the test sees it only from then on.
+const mainScript = `[ -z "$WEB" ] || /busybox usleep 1000000
+[ "$VERSION" != bad ] && [ "$MODE" != crash ] && [ ! -e /flags/outage ] || exit
 [ -z "$QUORUM" ] || /busybox usleep 1000000
+[ -z "$WEB" ] || { echo "$SERVICE" >/tmp/index.html && /busybox httpd -p 8000 -h /tmp; } || exit
 : >/tmp/up && exec /busybox sleep 1d`
 
 func imageConfig(image, version string) lab.ImageConfig {

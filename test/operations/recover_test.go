@@ -57,6 +57,9 @@ func (w *world) recover() {
 		w.fail("dead end", "%s", problem)
 	} else if !w.done() {
 		w.separate()
+		w.label = "recover"
+		w.checkAllFinal()
+		w.checkCronJobs()
 	}
 }
 

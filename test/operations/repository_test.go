@@ -19,6 +19,9 @@ import (
 //	was     the volume's previous name
 //	quorum  the name of its group; without a value, its replicas form one
 //	slots   each replica has a directory in the volume; a member without it has one replica per node
+//	web     it responds to HTTP requests, and is updated start-first
+//	domain  the first label of a web service's domain
+//	cron    a cron job accompanies it
 type service map[string]string
 
 func (s service) has(attribute string) bool { _, ok := s[attribute]; return ok }
@@ -68,6 +71,7 @@ type repository struct {
 	listed  bool   // it has a gitswarm.yaml
 	staging bool   // each stack also runs in a second environment, with stagingSuffix
 	closed  bool   // the deployment window
+	readme  string // belongs to no stack
 	invalid string // a stack whose Compose file does not parse
 }
 
@@ -135,6 +139,8 @@ func (r *repository) edit(verb, target string, words []string) {
 		r.listed, r.closed = true, target == "closed"
 	case verb == "staging":
 		r.listed, r.staging = true, target == "on"
+	case verb == "readme":
+		r.readme = target
 	case verb == "typo":
 		r.invalid = target
 	case verb == "add" && !exists:
@@ -154,6 +160,8 @@ func (r *repository) edit(verb, target string, words []string) {
 	case !exists:
 	case verb == "set":
 		s.set(words)
+	case verb == "domain" && s.has("web") && len(words) > 0:
+		r.moveDomain(words[0], s)
 	case verb == "bump":
 		s.bump()
 	case verb == "remove" && len(r.services()) > 1:

@@ -22,7 +22,7 @@ import (
 // A hook whose type has changed panics here, before any test runs.
 var (
 	setRegistryTransport = testhook.SetRegistryTransport.(func(*registry.Config, http.RoundTripper))
-	pollLocal            = testhook.PollLocal.(func(*gitsync.Syncer))
+	pollLocal            = testhook.PollLocal.(func(*gitsync.Syncer, string))
 	loadInProcess        = testhook.LoadInProcess.(func(*compose.Limits))
 	newBuilder           = testhook.NewBuilder.(func(func(wire.BuildRequest, io.Reader) (*buildproto.Result, error)) *nodeagent.Builder)
 	openVolumeStore      = testhook.OpenVolumeStore.(func(string, func(context.Context) ([]runtime.Observed, error)) (any, error))

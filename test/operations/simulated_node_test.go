@@ -3,14 +3,16 @@ package operations
 import (
 	"context"
 	"fmt"
-	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/filetree"
+	"github.com/gitswarm/gitswarm/internal/security/seal"
 	"github.com/gitswarm/gitswarm/internal/util/codec"
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -32,6 +34,10 @@ type simulatedNode struct {
 	booted    time.Time
 	agent     *nodeagent.Agent
 	stop      func()
+	proxy     simulatedProxy
+
+	keyring *seal.Keyring                    // nil for a worker
+	manager atomic.Pointer[simulatedManager] // nil unless it runs
 
 	levels sync.Map // the content of each pulled directory's only file, by swarm.Digest
 
@@ -61,20 +67,31 @@ func (n *simulatedNode) start() {
 	builder := newBuilder(n.build)
 	agent := nodeagent.New(nodeagent.Config{
 		Node: swarm.NodeID(n.name), Dir: filepath.Join(n.dir, "agent"), Backups: filepath.Join(n.dir, "backups"), Boot: filepath.Join(n.dir, "boot"),
-		Runtime: n, Network: &agenttest.Network{}, Builder: builder, Managers: []string{"n1:2377"}, Upstream: []string{"192.0.2.1"}, Log: logger(n.name),
-		Dial:   func(ctx context.Context, _ string) (net.Conn, error) { return n.cluster.agents.Load().Dial(ctx) },
+		Runtime: n, Network: &agenttest.Network{}, Builder: builder, Managers: n.cluster.managers, Upstream: []string{"192.0.2.1"}, Log: logger(n.name),
+		Router: &n.proxy, Keys: filepath.Join(n.dir, "proxy"), Dial: n.cluster.dialWire,
+		HTTP:   nodeagent.HTTP{Plain: []netip.AddrPort{netip.AddrPortFrom(netip.IPv4Unspecified(), 80)}},
 		Nearby: func(context.Context, string, *wire.Discovered) error { return nil },
 		Describe: func() swarm.NodeDescription {
-			return swarm.NodeDescription{
-				Hostname: n.name, OS: "linux", Arch: "amd64", Level: store.Level, DataPath: "192.0.2.1" + n.name[1:], Builder: builder.Status(),
-				Resources: swarm.Resources{NanoCPUs: 4e9, Memory: 8 << 30},
-			}
+			d := n.describe()
+			d.Builder = builder.Status()
+			return d
 		},
 	})
 	n.agent = agent
 	var running sync.WaitGroup
 	running.Go(func() { must(agent.Run(ctx)) })
 	n.stop = func() { cancel(); running.Wait() }
+}
+
+func (n *simulatedNode) describe() swarm.NodeDescription {
+	d := swarm.NodeDescription{
+		Hostname: n.name, OS: "linux", Arch: "amd64", Level: store.Level, DataPath: "192.0.2.1" + n.name[1:],
+		Resources: swarm.Resources{NanoCPUs: 4e9, Memory: 8 << 30},
+	}
+	if n.keyring != nil && len(n.cluster.managers) > 1 {
+		d.Address = n.name + managerPort
+	}
+	return d
 }
 
 func (n *simulatedNode) powerOff() {
@@ -120,10 +137,14 @@ func (n *simulatedNode) behave(c runtime.Container) agenttest.Behaviour {
 	}
 	_, noOutage := os.Stat(dirs["/flags"] + "/outage")
 	if !k.oneOff && (k.env["VERSION"] == "bad" || k.env["MODE"] == "crash" || dirs["/flags"] != "" && noOutage == nil) {
-		return agenttest.Behaviour{Exits: true, After: 10 * time.Millisecond, Code: 1, Probe: func(int) (int, string) { return 1, "" }}
+		after := 10 * time.Millisecond
+		if k.env["WEB"] != "" {
+			after = time.Second
+		}
+		return agenttest.Behaviour{Exits: true, After: after, Code: 1, Probe: func(int) (int, string) { return 1, "" }}
 	}
 	ready := time.Now()
-	if k.group() != "" {
+	if k.group() != "" || k.env["WEB"] != "" {
 		ready = ready.Add(time.Second)
 	}
 	if !k.oneOff {

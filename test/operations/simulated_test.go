@@ -2,7 +2,6 @@ package operations
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -20,24 +19,14 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/gitswarm/gitswarm/daemon"
-	"github.com/gitswarm/gitswarm/gitsync"
-	"github.com/gitswarm/gitswarm/gitsync/compose"
-	"github.com/gitswarm/gitswarm/internal/assemble"
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/cli/environment"
 	"github.com/gitswarm/gitswarm/internal/cli/policy"
 	"github.com/gitswarm/gitswarm/internal/cli/release"
 	"github.com/gitswarm/gitswarm/internal/cli/root"
 	"github.com/gitswarm/gitswarm/internal/security/seal"
-	"github.com/gitswarm/gitswarm/manager"
-	"github.com/gitswarm/gitswarm/manager/api"
 	"github.com/gitswarm/gitswarm/manager/api/unixsocket"
 	clustersettings "github.com/gitswarm/gitswarm/manager/cluster"
-	"github.com/gitswarm/gitswarm/manager/dispatcher"
-	"github.com/gitswarm/gitswarm/manager/peers"
-	"github.com/gitswarm/gitswarm/manager/registry"
-	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/nodeagent"
 	"github.com/gitswarm/gitswarm/nodeagent/agenttest"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -81,7 +70,12 @@ func simulate(t *testing.T, header string, play func(*world)) {
 		c := newSimulatedCluster(dir, header)
 		defer c.close()
 		current.Store(newWorld(c, dir, header, pace{poll: 500 * time.Millisecond, calm: time.Second, degraded: 8 * time.Second, busy: 30 * time.Second}))
-		play(current.Load())
+		w := current.Load()
+		defer w.close()
+		if hasForge(header) {
+			w.useForge(c.forge, "forge.test")
+		}
+		play(w)
 	})
 }
 
@@ -98,34 +92,41 @@ func isolateCLI(home string) {
 	}
 }
 
-// simulatedCluster has one manager. Its connections are in memory, and its containers are records.
+// simulatedCluster has its connections in memory, and its containers are records.
 type simulatedCluster struct {
 	eventLog
 	*images
 	dir      string
-	keyring  *seal.Keyring
+	forge    *forge
+	managers []string // their addresses
 	founding swarm.Cluster
 	nodes    []*simulatedNode
 	readyAt  sync.Map // time.Time by container, until it is told to stop
-
-	agents, control atomic.Pointer[agenttest.Pipe]
-	users           http.Handler
-	stopManager     func()
 }
 
 func newSimulatedCluster(dir, header string) *simulatedCluster {
-	c := &simulatedCluster{dir: dir, images: newImages()}
-	var err error
-	c.keyring, err = seal.Create(filepath.Join(dir, "keys"))
-	must(err)
-	settings := swarm.ClusterSettings{Heartbeat: 2 * time.Second, RollbackOnErrors: true}
-	c.founding, err = clustersettings.Bootstrap("", settings, c.keyring.ClusterKey(), time.Now())
-	must(err)
+	c := &simulatedCluster{dir: dir, images: newImages(), forge: newForge()}
 	pushImages(c)
-	c.startManager()
 	names, _ := parseHeader(header)
 	for _, name := range names {
 		c.nodes = append(c.nodes, newSimulatedNode(c, name))
+	}
+	var err error
+	managers := c.nodes[:managersOf(header)]
+	for _, n := range managers {
+		n.keyring, err = seal.Create(filepath.Join(n.dir, "keys"))
+		must(err)
+		must(n.keyring.SetCluster(managers[0].keyring.ClusterKey()))
+		c.managers = append(c.managers, n.name+managerPort)
+	}
+	settings := swarm.ClusterSettings{Heartbeat: 2 * time.Second, RollbackOnErrors: true}
+	c.founding, err = clustersettings.Bootstrap("", settings, managers[0].keyring.ClusterKey(), time.Now())
+	must(err)
+	for _, n := range managers {
+		n.startManager()
+	}
+	if len(managers) > 1 {
+		c.admitManagers(managers)
 	}
 	for _, n := range c.nodes {
 		n.start()
@@ -141,62 +142,13 @@ func logger(who string) *slog.Logger {
 	return slog.New(slog.NewTextHandler(os.Stdout, nil)).With("who", who)
 }
 
-// startManager does what daemon/managing.go does.
-func (c *simulatedCluster) startManager() {
-	const node = "n1"
-	agents, control, log := agenttest.NewPipe(), agenttest.NewPipe(), logger("manager")
-	noPeer := func(context.Context, string) (net.Conn, error) { return nil, net.ErrClosed }
-	config := assemble.Config{
-		Store:    store.Config{Dir: filepath.Join(c.dir, "raft"), Node: node, Keyring: c.keyring, Address: node + ":2377"},
-		Peers:    peers.Config{Raft: agenttest.NewPipe(), DialRaft: noPeer, DialWire: noPeer},
-		BlobsDir: filepath.Join(c.dir, "blobs"),
-		Registry: func(known assemble.RegistryLookup) (*registry.Client, error) {
-			config := registry.Config{Known: known}
-			setRegistryTransport(&config, c.images)
-			return registry.New(config)
-		},
-		Dispatcher: dispatcher.Config{Plain: func(swarm.NodeID) bool { return true }, Role: swarm.RoleWorker},
-		Leader: manager.Config{
-			Founding: &c.founding, Syncer: gitsync.New(gitsync.Config{Dir: filepath.Join(c.dir, "git")}),
-			Limits: compose.Limits{Folder: c.dir},
-		},
-		Log: log,
-	}
-	pollLocal(config.Leader.Syncer)
-	loadInProcess(&config.Leader.Limits)
-	p, err := assemble.Manager(config)
-	for errors.Is(err, syscall.EWOULDBLOCK) { // a git that another sequence is just starting has inherited the store's lock
-		p, err = assemble.Manager(config)
-	}
-	must(err)
-	view, changes := daemon.StoreView(p.Store)
-	server := p.API(api.Config{
-		View: view, Changes: changes, Explain: daemon.ExplainStore,
-		Node: node, Scratch: filepath.Join(c.dir, "scratch"), Spool: c.dir, Log: log,
-	})
-	ctx, cancel := context.WithCancel(context.Background())
-	var running sync.WaitGroup
-	running.Go(func() { must(p.Run(ctx, assemble.ServeConfig{Nodes: agents})) })
-	running.Go(func() { server.Serve(asThisUser(ctx), control) })
-	c.users = server.UsersHandler()
-	c.agents.Store(agents)
-	c.control.Store(control)
-	c.stopManager = func() {
-		cancel()
-		agents.Close()
-		control.Close()
-		agents.Cut(net.ErrClosed)
-		control.Cut(net.ErrClosed)
-		running.Wait()
-		p.Close()
-	}
-}
-
 func (c *simulatedCluster) close() {
 	for _, n := range c.nodes {
 		n.stop()
 	}
-	c.stopManager()
+	for _, n := range c.nodes {
+		n.stopManager()
+	}
 	time.Sleep(time.Hour) // a bubble must outlast the timeouts that its goroutines still wait for
 }
 
@@ -208,7 +160,7 @@ func (c *simulatedCluster) gitswarm(in invocation) result {
 		remote := agenttest.NewPipe()
 		server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			r.Header.Set("Authorization", "Bearer "+in.token)
-			c.users.ServeHTTP(w, r)
+			c.leadingManager().users.ServeHTTP(w, r)
 		})}
 		go server.Serve(remote)
 		defer server.Close()
@@ -234,10 +186,6 @@ func (b *lockedBuffer) Write(p []byte) (int, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.Builder.Write(p)
-}
-
-func (c *simulatedCluster) dial(ctx context.Context) (net.Conn, error) {
-	return c.control.Load().Dial(ctx)
 }
 
 // hasCommand leaves out what needs a daemon's own state or certificates.
@@ -281,12 +229,10 @@ func (c *simulatedCluster) restartDaemon(name string, pause time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	nodeagent.AnnounceRestart(ctx, n.agent)
-	if n.stop(); n == c.nodes[0] {
-		c.stopManager()
-	}
-	if time.Sleep(pause); n == c.nodes[0] {
-		c.startManager()
-	}
+	n.stop()
+	n.stopManager()
+	time.Sleep(pause)
+	n.startManager()
 	n.start()
 }
 

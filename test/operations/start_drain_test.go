@@ -19,7 +19,7 @@ func startsContainers(w *world, c *command) string {
 			if !w.before.service(s.ID).Scaled {
 				want = max(want, 1)
 			}
-			if got := w.count(s.ID); got < want {
+			if got := w.count(s.ID); got < want && s.Starts == nil {
 				missing = fmt.Sprintf("%s runs %d of %d containers", s.ID, got, want)
 				return false
 			}

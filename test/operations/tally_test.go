@@ -18,6 +18,7 @@ var checkNames = []string{
 	"progress", "rehearsal", "removal", "restore", "restored data", "restored revision", "restored settings",
 	"retention", "secrecy", "secret", "spread", "status", "suggestion", "superseded", "variable", "window",
 	"working tree", "writers", "consent", "drain", "drain replacement", "restored rows", "start",
+	"cron", "domain", "forge", "history", "outcome", "requests", "scale", "wait",
 }
 
 // An exemption is the reason why a check cannot be applied, or "".
@@ -34,7 +35,7 @@ func (w *world) skipInOutage() exemption {
 	return skipIf(w.outage, "an outage keeps services from starting")
 }
 func (w *world) skipInOverlap() exemption {
-	return skipIf(w.overlap != nil, "another command ran meanwhile")
+	return skipIf(w.overlap != nil || w.hurried != nil, "another command ran meanwhile")
 }
 
 func (w *world) skipUnlessPlaceable() exemption {

@@ -25,9 +25,13 @@ type world struct {
 
 	checkedOut []string // the files that checkout wrote last
 
-	nodes []string // of production; the first is its manager
+	nodes []string // of production; the first ones are its managers
 	sites *sites   // nil without a backup target
 	pace  pace
+
+	managers int
+	forge    *forge // nil if the repository is a local one
+	visitor  *visitor
 
 	repo       bareRepo
 	tree, git  repository            // the working tree, and what was pushed
@@ -40,6 +44,16 @@ type world struct {
 	before      observation // after the one before it
 	last        *command    // the last command that the user typed
 	overlap     *overlap    // nil unless another command runs during this step
+
+	hurrying bool         // this step does not wait for the cluster
+	hurried  *observation // the last rest, if a step has not waited since
+
+	pushes    []*push
+	parents   map[string]string // by commit
+	outcomes  map[string]string // the final ones that history has shown
+	planned   map[string]string // the contents that each plan ID was shown for
+	withdrawn map[string]bool   // domains that a commit has removed
+	reviewed  string            // the plan that was pending at the last rest
 
 	outage    bool
 	noSecret  bool                         // api_key was removed
@@ -94,6 +108,8 @@ func newWorld(c cluster, dir, header string, p pace) *world {
 		variables: map[string]map[string]string{}, passwords: map[string]string{}, proven: map[string]string{},
 		specs: map[string][]string{}, reviews: map[string]*review{}, data: newData(), counts: map[string]int{},
 		zones: map[string]string{}, groups: map[string]string{}, checks: checkCounts{}, stoppedHealthy: map[string]bool{},
+		parents: map[string]string{}, outcomes: map[string]string{}, planned: map[string]string{},
+		withdrawn: map[string]bool{}, managers: managersOf(header), visitor: startVisitor(c, nil, nil),
 	}
 	w.nodes, w.local = parseHeader(header)
 	w.tree, w.git, w.previous = w.tree.clone(), w.tree.clone(), w.tree.clone()
@@ -101,6 +117,8 @@ func newWorld(c cluster, dir, header string, p pace) *world {
 	w.setOutage(false)
 	return w
 }
+
+func (w *world) close() { w.visitor.leave() }
 
 func newClient(dial func(context.Context) (net.Conn, error)) *http.Client {
 	return &http.Client{Transport: &http.Transport{
@@ -111,7 +129,7 @@ func newClient(dial func(context.Context) (net.Conn, error)) *http.Client {
 // isOffsite reports whether the first line of a script asks for a backup target.
 func isOffsite(header string) bool { return strings.HasSuffix(header, " offsite") }
 
-// parseHeader reads the first line of a script: "nodes N", "nodes N offsite" or "local".
+// parseHeader reads the first line of a script: "nodes N" with its options, or "local".
 func parseHeader(header string) (nodes []string, local bool) {
 	n := 1
 	fmt.Sscanf(header, "nodes %d", &n)
@@ -136,17 +154,31 @@ func (w *world) done() bool { return len(w.findings) > 0 && !*keepGoingFlag }
 func (w *world) step(line string) {
 	w.script = append(w.script, line)
 	w.logf("%s > %s", time.Now().Format("04:05.0"), line)
-	words := append(strings.Fields(line), "", "")
+	words := strings.Fields(line)
+	if w.sites != nil && w.sites.down && words[0] != "restore" {
+		return // there is no cluster
+	}
+	w.act(words)
+	unchecked := w.overlap != nil || w.hurried != nil
+	if unchecked && words[0] != "meanwhile" && words[0] != "hurry" { // the step itself did nothing
+		w.settle()
+		w.check(nil)
+	}
+}
+
+func (w *world) act(words []string) {
+	words = append(words, "", "")
 	verb, first, second := words[0], words[1], words[2]
 	words = words[:len(words)-2]
 	w.label = verb
-	if w.sites != nil && w.sites.down && verb != "restore" {
-		return // there is no cluster
-	}
 	switch verb {
 	case "edit":
 		w.edit(words[1:])
-	case "commit":
+	case "hurry":
+		w.hurry(first, words[2:])
+	case "force-push":
+		w.forcePush(words[1:])
+	case "commit", "deploy":
 		w.edit(words[1:])
 		w.commit(words[1:])
 	case "gitswarm":
@@ -157,7 +189,6 @@ func (w *world) step(line string) {
 		w.run(invocation{dir: filepath.Join(w.checkout(), first), args: words[min(3, len(words)):]})
 	case "meanwhile":
 		w.beginOverlap(first, words[min(3, len(words)):])
-		return
 	case "follow":
 		w.follow(first)
 	case "tag":
@@ -166,22 +197,13 @@ func (w *world) step(line string) {
 	case "outage":
 		w.outageStep(first == "on")
 	case "restart-daemon":
-		if pause, err := time.ParseDuration(second); err == nil && slices.Contains(w.nodes, first) {
-			w.cluster.restartDaemon(first, pause)
-			w.settle()
-			w.checkStillRunning()
-			w.check(nil)
-		}
+		w.restartDaemon(first, second)
 	case "rehearse", "lose-site", "restore", "return-site":
 		w.siteStep(verb, first)
 	case "recover":
 		w.recover()
 	default:
-		panic("unknown step: " + line)
-	}
-	if w.overlap != nil { // the step itself did nothing
-		w.settle()
-		w.check(nil)
+		panic("unknown step: " + verb)
 	}
 }
 
@@ -210,27 +232,8 @@ func (w *world) edit(words []string) {
 	}
 }
 
-// commit plans the working tree on a branch, pushes it to main, and compares.
-func (w *world) commit(edit []string) {
-	if w.local || len(w.tree.stacks) == 0 {
-		return
-	}
-	id := w.repo.commit(w.files(w.tree), fmt.Sprint("step ", len(w.script)))
-	w.repo.setBranch("try", id)
-	plans := w.plans("try")
-	w.repo.setBranch("main", id)
-	w.pushed()
-	w.settle()
-	w.checkPlans(plans)
-	w.checkHeld()
-	if len(edit) == 2 && edit[0] == "bump" {
-		w.checkHarmlessCommit(stackOf(edit[1]))
-	}
-	w.check(nil)
-}
-
-// pushed records that main now has the working tree, and has the cluster fetch it.
-func (w *world) pushed() {
+// pushed records that main now has the working tree.
+func (w *world) pushed() *push {
 	w.previous, w.git = w.git, w.tree.clone()
 	w.commits[w.repo.head()] = w.git
 	for name, st := range w.git.stacks {
@@ -241,9 +244,14 @@ func (w *world) pushed() {
 			delete(w.passwords, name)
 		}
 	}
-	for _, source := range w.status.Sources {
-		w.quietly("source", "sync", source.ID)
+	w.noteWithdrawn()
+	p := &push{
+		commit: w.repo.head(), from: w.previous, to: w.git, at: time.Now(), sources: w.sourceList(),
+		forced: w.label == "force-push",
 	}
+	// Only the newest push of a commit can be asked about.
+	w.pushes = append(slices.DeleteFunc(w.pushes, func(old *push) bool { return old.commit == p.commit }), p)
+	return p
 }
 
 func (w *world) variablesOf(stack string) map[string]string {
@@ -329,14 +337,19 @@ func (w *world) volumes() (names []string) {
 	return slices.Compact(names)
 }
 
+func (w *world) observe() error {
+	w.observation = observation{running: slices.DeleteFunc(w.cluster.containers(), func(c container) bool { return c.oneOff })}
+	return w.get("/v1/status", &w.status)
+}
+
 // settle waits until the cluster has stopped changing.
 func (w *world) settle() {
 	w.awaitOverlap()
-	w.before = w.observation
+	w.before = *cmp.Or(w.hurried, &w.observation)
 	state, began, since := "", time.Now(), time.Now()
-	for ; ; time.Sleep(w.pace.poll) {
-		w.observation = observation{running: slices.DeleteFunc(w.cluster.containers(), func(c container) bool { return c.oneOff })}
-		err := w.get("/v1/status", &w.status)
+	// A long wait polls less often. Starts, stops and requests are recorded independently.
+	for ; ; time.Sleep(max(w.pace.poll, time.Since(since)/4)) {
+		err := w.observe()
 		if now := w.summary(); now != state {
 			state, since = now, time.Now()
 		}
@@ -357,6 +370,12 @@ func (w *world) settle() {
 		state = ""
 	}
 	w.log.WriteString(state)
+	w.noteProblems()
+}
+
+// noteProblems records what status shows the user.
+func (w *world) noteProblems() {
+	w.checkPlanIDs()
 	for _, p := range w.status.Problems {
 		w.logf("    %s %s: %s → %s", p.Kind, p.Subject, p.Text, p.Command)
 		w.checkSecrecy([]string{"status"}, p.Text)
