@@ -211,7 +211,7 @@ func TestDockerMigrationRetriesQuarantinedContent(t *testing.T) {
 	s.waitForImage("shop", "2")
 	_, err = s.manager.Rollback(t.Context(), "shop", before, "ana")
 	must(t, err)
-	if q := s.waitForImage("shop", "1").Quarantine; len(q) != 1 || q[0].Why != swarm.ManualRollback+" by ana" {
+	if q := s.waitForImage("shop", "1").Quarantine; len(q) != 1 || !q[0].Manual || q[0].Why != swarm.ManualRollback+" by ana" {
 		t.Errorf("quarantine = %+v, want a manual rollback by ana", q)
 	}
 

@@ -102,7 +102,7 @@ func (c *candidate) noteVariableChange(running map[swarm.StackName]string) {
 	// A commit that failed is tried again only for variables that no other revision uses, and one that
 	// an operator rolled back never is.
 	manual := slices.ContainsFunc(old.Quarantine, func(q swarm.Quarantined) bool {
-		return q.Revision == old.Head.Revision && strings.HasPrefix(q.Why, swarm.ManualRollback)
+		return q.Revision == old.Head.Revision && q.IsManual()
 	})
 	if failure := revisions.Failure(old); failure != nil && c.stack != nil && (used || manual || c.head.Content == old.Head.Content) {
 		c.problem = failure

@@ -2,7 +2,6 @@ package reconciler
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/gitswarm/gitswarm/swarm"
@@ -72,7 +71,7 @@ func (s *step) startAnalyses() {
 // has run `gitswarm rollback` since the previous rollout began.
 func (s *situation) isManualRollback(previous swarm.Ended) bool {
 	requested := func(q swarm.Quarantined) bool {
-		return strings.HasPrefix(q.Why, swarm.ManualRollback) && q.At.After(previous.Began)
+		return q.IsManual() && q.At.After(previous.Began)
 	}
 	earlier := func(e swarm.Ended) bool { return e.To.Revision == s.rollout.To.Revision }
 	return slices.ContainsFunc(s.view.Record.Quarantine, requested) && slices.ContainsFunc(s.view.Record.History, earlier)

@@ -1,6 +1,9 @@
 package swarm
 
-import "time"
+import (
+	"strings"
+	"time"
+)
 
 // StackRecord is all that the cluster remembers of a stack. Its fields have
 // one writer each: gitsync writes Head, Problem and Accepted, the reconciler
@@ -145,8 +148,8 @@ const (
 	Refused  Class = "refused"
 )
 
-// ManualRollback begins Quarantined.Why if an operator rolled the content back. The Raft log records
-// nothing else that distinguishes this from a failed rollout, so the text must not change.
+// ManualRollback begins Quarantined.Why if an operator rolled the content back. Entries from before
+// ChangeLevel record nothing else that distinguishes this from a failed rollout, so the text must not change.
 const ManualRollback = "rolled back"
 
 // Quarantined is content that failed and is not tried again.
@@ -155,7 +158,12 @@ type Quarantined struct {
 	Revision Revision  `cbor:"2,keyasint,omitempty"`
 	Why      string    `cbor:"3,keyasint,omitempty"`
 	At       time.Time `cbor:"4,keyasint,omitzero"`
+
+	Manual bool `cbor:"360,keyasint,omitempty" json:",omitempty"` // read it with IsManual
 }
+
+// IsManual reports whether an operator rolled the content back, as opposed to a rollout that failed.
+func (q Quarantined) IsManual() bool { return q.Manual || strings.HasPrefix(q.Why, ManualRollback) }
 
 // Phase is where a rollout is. Status, exit codes, commit statuses and metrics
 // all show this one value.

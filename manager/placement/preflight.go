@@ -39,7 +39,7 @@ func isRollback(record swarm.StackRecord) bool {
 		return false
 	}
 	return record.Accepted.Content == record.Healthy.Content || slices.ContainsFunc(record.Quarantine, func(q swarm.Quarantined) bool {
-		return q.Content == record.Healthy.Content && strings.HasPrefix(q.Why, swarm.ManualRollback)
+		return q.Content == record.Healthy.Content && q.IsManual()
 	})
 }
 

@@ -162,7 +162,7 @@ func (w wait) judgeNewest(r swarm.StackRecord, source swarm.Source) (Outcome, bo
 		return outcome, ok
 	}
 	if r.Rollout.To.Key() != r.Accepted.Key() && quarantined(r, r.Accepted) { // what runs was restarted since
-		_, why := failedRevision(r)
+		why := lastFailure(r).Why
 		return Outcome{CodeFailed, "rolled-back", fmt.Sprintf("%s: %s was rolled back: %s", r.Name, r.Accepted.Revision.Short(), why)}, true
 	}
 	if r.Rollout.To.Key() != r.Accepted.Key() || r.Rollout.Phase == swarm.PhaseNone {

@@ -199,10 +199,11 @@ func heldBack(r swarm.StackRecord) string {
 
 // rolledBackProblem: "77aa102 rolled back to b81e004: web.1 exited 1 after 2s".
 func rolledBackProblem(r swarm.StackRecord, stack Stack) Problem {
-	bad, why := failedRevision(r)
+	failure := lastFailure(r)
+	bad, why := failure.Revision, failure.Why
 	runs := shortCommit(swarm.Revision(stack.Revision))
-	if byPerson, ok := strings.CutPrefix(why, swarm.ManualRollback); ok {
-		text := fmt.Sprintf("%s rolled back%s; now running %s", shortCommit(bad), byPerson, runs)
+	if failure.IsManual() {
+		text := fmt.Sprintf("%s %s; now running %s", shortCommit(bad), why, runs)
 		return Problem{Code: codeRolledBackManually, Since: r.Rollout.Over, Text: text, Command: "gitswarm retry " + stack.Name}
 	}
 	if onlyVariablesChanged(r) && r.Head.Content != "" {
@@ -256,19 +257,19 @@ func refusal(problem *swarm.Problem) string {
 	return text
 }
 
-// failedRevision is the newest revision that was rolled back, and why.
-func failedRevision(r swarm.StackRecord) (swarm.Revision, string) {
+// lastFailure is the newest revision that was rolled back, and why.
+func lastFailure(r swarm.StackRecord) swarm.Quarantined {
 	for _, q := range r.Quarantine {
 		if q.Content == r.Accepted.Key() || q.Content == r.Head.Key() {
-			return q.Revision, q.Why
+			return q
 		}
 	}
 	for _, q := range r.Quarantine { // with other variables, the commit has other content than what failed
 		if q.Revision == r.Head.Revision && r.Head.Revision != r.Accepted.Revision {
-			return q.Revision, q.Why
+			return q
 		}
 	}
-	return r.Rollout.To.Revision, r.Rollout.Why
+	return swarm.Quarantined{Revision: r.Rollout.To.Revision, Why: r.Rollout.Why}
 }
 
 // logsCommand shows what the replica that failed had to say.

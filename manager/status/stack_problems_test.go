@@ -59,8 +59,8 @@ func TestRolledBackCommitIsNamedAfterNewVariables(t *testing.T) {
 		Head: bad, Accepted: good, Rollout: swarm.Rollout{To: good, Phase: swarm.PhaseHealthy},
 		Quarantine: []swarm.Quarantined{{Content: "with the old variables", Revision: bad.Revision, Why: "web.1 exited 1"}},
 	}
-	if revision, why := failedRevision(record); revision != bad.Revision || why != "web.1 exited 1" {
-		t.Errorf("got %s and %q, want the commit that failed and its reason", revision, why)
+	if got := lastFailure(record); got.Revision != bad.Revision || got.Why != "web.1 exited 1" {
+		t.Errorf("got %s and %q, want the commit that failed and its reason", got.Revision, got.Why)
 	}
 }
 

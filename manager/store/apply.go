@@ -28,6 +28,8 @@ type change struct {
 	now   time.Time // the cluster's
 	by    string
 	marks marks
+
+	recorded bool // the command has a Change, so all managers know swarm.ChangeLevel
 }
 
 // apply writes one command into the state, wholly or, if it returns an error,
@@ -47,6 +49,7 @@ func stage(db *memdb.MemDB, index uint64, c Command) (*memdb.Txn, marks, error) 
 		m.Now = c.At
 	}
 	ch := &change{txn: txn, tasks: tasksIn(txn).copy(), meta: m, index: index, now: m.Now, by: c.By, marks: newMarks()}
+	ch.recorded = c.Change != nil
 
 	err := ch.command(c)
 	if err == nil {

@@ -162,6 +162,7 @@ func (ch *change) rollback(record *swarm.StackRecord, to swarm.Rendered, pastBlo
 	if from.Content != "" && from.Content != to.Content {
 		quarantine(record, swarm.Quarantined{
 			Content: from.Content, Revision: from.Revision, At: ch.now, Why: swarm.ManualRollback + ch.byWhom(),
+			Manual: ch.recorded,
 		})
 	}
 	record.Accepted, record.Removing = to, false

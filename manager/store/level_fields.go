@@ -322,6 +322,8 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.Route]("Maintenance"):    swarm.IngressLevel,
 		fieldOf[swarm.Route]("ServerName"):     swarm.IngressLevel,
 
+		fieldOf[swarm.Quarantined]("Manual"): swarm.ChangeLevel,
+
 		fieldOf[swarm.GenericResource]("Numbered"): 11,
 
 		fieldOf[swarm.Notification]("Problem"):   swarm.ConditionsLevel,
