@@ -133,6 +133,9 @@ func (r *renderer) write(ctx context.Context, p *proposal, command store.Command
 		r.markKeepsSpread(accept, p.candidates)
 		accept.LogKeys = r.store.Speaks(swarm.ConditionsLevel)
 	}
+	if err := r.addScaleEnds(ctx, command); err != nil {
+		return err
+	}
 	_, err := r.store.Propose(ctx, r.store.Recorded(command))
 	return err
 }

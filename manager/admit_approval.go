@@ -169,11 +169,6 @@ func (m *Manager) approvePlan(ctx context.Context, plan, by string) (names []swa
 	if err := m.operate(ctx, by, store.Operate{Approve: plan}); err != nil {
 		return names, errors.Join(err, m.askAgain(ctx, err), m.replan(ctx, plan, err))
 	}
-	for _, before := range awaiting(view, plan) {
-		if err := m.endScale(ctx, before); err != nil {
-			return names, err
-		}
-	}
 	for _, source := range view.Sources() { // its networks come with its first approval
 		if now, _ := m.store.View().Source(source.ID); now.Approved && !source.Approved {
 			if err := m.watches.Retry(ctx, source.ID); err != nil {
@@ -213,18 +208,4 @@ func (m *Manager) askAgain(ctx context.Context, cause error) error {
 		return nil
 	}
 	return m.admitUpdate(ctx, "", updates...)
-}
-
-// endScale ends an operator's scale of the services that a commit changes, once that is approved.
-func (m *Manager) endScale(ctx context.Context, before swarm.StackRecord) error {
-	record, _ := m.store.View().Stack(before.Name)
-	if len(record.Scale) == 0 || record.Problem != nil || record.Removing || before.Problem == nil {
-		return nil
-	}
-	update, err := m.acceptanceOf(ctx, before, record.Head)
-	if err != nil {
-		return err
-	}
-	update.Version = record.Version
-	return m.admitUpdate(ctx, "", update)
 }

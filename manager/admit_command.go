@@ -32,7 +32,7 @@ func (r *renderer) acceptanceOf(ctx context.Context, record swarm.StackRecord, h
 	update := revisions.Update(record, head, nil)
 	c, err := r.storedCandidate(ctx, record.Name, record, head)
 	if err == nil && c.stack != nil {
-		update.Was, update.Rescale = c.stack.Was, c.rescaled()
+		update.Was = c.stack.Was
 	}
 	return update, err
 }
@@ -132,10 +132,7 @@ func isAdmitted(record swarm.StackRecord, next swarm.Rendered) bool {
 // startedBy returns the services for which a command starts containers of an unchanged definition.
 func startedBy(operate store.Operate, old swarm.StackRecord, stack *swarm.Stack) (names []string) {
 	for _, service := range stack.Services {
-		replicas, scaled := old.Scale[service.Name]
-		if !scaled {
-			replicas = service.Replicas
-		}
+		replicas, _ := old.ReplicasOf(&service)
 		if operate.Start && old.IsStopped() || slices.Contains(operate.Restart, service.Name) || operate.Scale[service.Name] > replicas {
 			names = append(names, service.Name)
 		}

@@ -166,6 +166,7 @@ func (a *advancer) assignResources(ctx context.Context, view *store.View, stackV
 	if stackView.Record.Leaves() {
 		return decide, nil
 	}
+	decide.EndScale = endedScales(stackView, decision)
 	if err := a.storePartialRollback(ctx, &decide); err != nil {
 		return decide, err
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/gitsync/signature"
 	"github.com/gitswarm/gitswarm/manager/internal/builds"
-	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/internal/variables"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/policy/rulefile"
@@ -320,7 +319,6 @@ func (c *candidate) acceptance(now time.Time) (store.AcceptStack, bool) {
 	}
 	if c.stack != nil && !c.head.Unbuilt {
 		accept.Was = c.stack.Was
-		accept.Rescale = c.rescaled()
 	}
 	return accept, c.adopted || c.regranted() || !sameAnswer(c.record, accept)
 }
@@ -334,20 +332,6 @@ func sameAnswer(record swarm.StackRecord, accept store.AcceptStack) bool {
 		return accept.Problem == nil && record.Problem == nil
 	}
 	return record.Problem.Kind == accept.Problem.Kind && record.Problem.Text == accept.Problem.Text && record.Problem.Plan == accept.Problem.Plan
-}
-
-// rescaled lists the services for which the candidate ends an operator's scale: those that a commit
-// changes. New variables, secrets or images end it only if they change the number of replicas.
-func (c *candidate) rescaled() []string {
-	sameCommit := c.head.Revision == revisions.Base(c.record).Revision && !c.unmerged
-	var names []string
-	for _, service := range c.stack.Services {
-		old, had := c.before.Service(service.Name)
-		if had && (old.Spec != service.Spec && !sameCommit || old.Replicas != service.Replicas || old.Mode != service.Mode) {
-			names = append(names, service.Name)
-		}
-	}
-	return names
 }
 
 func removal(record swarm.StackRecord, c *commit, now time.Time) (store.AcceptStack, bool) {

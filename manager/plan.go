@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -301,10 +300,7 @@ func (p *planner) stack(ctx context.Context, c *candidate, declared []swarm.Allo
 	}
 	stackView.Previous, stackView.Accepted, stackView.Record.Accepted = c.before, c.assumingSameMetadata(), c.head
 	stackView.LockHolders = lockHolders(p.view.Keyspace(c.found.Name), stackView.Accepted)
-	stackView.Record.Removing, stackView.Record.Scale = false, maps.Clone(c.record.Scale)
-	for _, service := range c.rescaled() {
-		delete(stackView.Record.Scale, service)
-	}
+	stackView.Record.Removing, stackView.Record.ScaleEnds = false, c.plannedScaleEnds(stackView)
 	plan.Plan, plan.Interrupted = reconciler.Diff(stackView), reconciler.Interrupted(stackView)
 	plan.Findings = append(slices.Clip(plan.Findings), c.quorumHints(stackView, plan.Plan)...)
 

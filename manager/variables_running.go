@@ -126,7 +126,6 @@ func (a *accepter) deployVariables(ctx context.Context, view *store.View, source
 		Author: c.variables.By, Subject: c.variables.Summary, Committed: c.variables.At,
 	}
 	accept := &store.AcceptStacks{Stacks: revisions.Instead(record, next, record.Accepted)}
-	accept.Stacks[0].Rescale = c.rescaled()
 	if absent { // no commit follows that would mark the variables as rendered, so this speaks for the source
 		accept.Source, accept.Status, accept.Stacks[0].Released = source.ID, source.Status, true
 		accept.Stacks[1].Head.Variables = next.Variables

@@ -99,7 +99,7 @@ func (w *workTree) adapt(project *compose.Project, c *candidate) {
 	// The running stack tells exactly which directories are volumes. Without it, only the names do.
 	running := cmp.Or(c.before, &swarm.Stack{})
 	for _, service := range running.Services {
-		if replicas, scaled := c.record.Scale[service.Name]; !scaled || replicas > 0 || len(w.Services) > 0 {
+		if replicas, scaled := c.record.ReplicasOf(&service); !scaled || replicas > 0 || len(w.Services) > 0 {
 			tree.Running = append(tree.Running, service.Name)
 		}
 		for _, mount := range service.Task.Mounts {
@@ -235,7 +235,7 @@ func (c *candidate) withoutTakenDown(running *swarm.Stack) *swarm.Stack {
 	}
 	rest := *running
 	rest.Services = slices.DeleteFunc(slices.Clone(rest.Services), func(s swarm.Service) bool {
-		replicas, scaled := c.record.Scale[s.Name]
+		replicas, scaled := c.record.ReplicasOf(&s)
 		_, stays := c.stack.Service(s.Name)
 		return scaled && replicas == 0 && !stays
 	})

@@ -38,8 +38,23 @@ func (s *step) hold() {
 // scaled reports whether an operator set the number of a service's replicas: what
 // is too much goes then, whatever became of the rollout.
 func (s *situation) scaled(sv *service) bool {
-	_, scaled := s.view.Record.Scale[sv.name]
-	return scaled && sv.want != nil && !sv.want.Mode.PerNode()
+	if sv.want == nil {
+		return false
+	}
+	_, scaled := s.view.Record.ReplicasOf(sv.want)
+	return scaled && !sv.want.Mode.PerNode()
+}
+
+// scaledAway reports whether an operator has taken the replica of a task from the healthy revision, and only
+// the revision that ends this scale wants it back. The healthy revision must not start there.
+func (s *situation) scaledAway(t *task) bool {
+	sv := t.replica.service
+	if sv.from == nil || s.scaled(sv) {
+		return false
+	}
+	replicas, scaled := s.view.Record.ReplicasOf(sv.from)
+	removed := t.asked() && !t.DesiredAt.After(s.rollout.Began) && s.stoppedTask(t.replica) == nil
+	return scaled && (replicas == 0 || removed)
 }
 
 // leaveRest keeps the replicas that are not wanted, or not wanted now, as they
@@ -109,8 +124,11 @@ func (s *comparison) own(st *replica) target {
 	if t == nil {
 		return target{}
 	}
-	sv := st.service
-	for _, def := range []*swarm.Service{sv.want, sv.to, sv.from} {
+	sv, healthy := st.service, st.service.from
+	if s.scaledAway(t) {
+		healthy = nil
+	}
+	for _, def := range []*swarm.Service{sv.want, sv.to, healthy} {
 		if def != nil && def.Spec == t.Spec {
 			return target{def: def, generation: t.Generation, ends: t.Job, anywhere: true}
 		}
@@ -119,7 +137,7 @@ func (s *comparison) own(st *replica) target {
 		def := swarm.Service{Spec: t.Spec}
 		return target{def: &def, generation: t.Generation, ends: t.Job, anywhere: true}
 	}
-	return target{def: sv.from, generation: sv.generation, ends: t.Job, anywhere: true}
+	return target{def: healthy, generation: sv.generation, ends: t.Job, anywhere: true}
 }
 
 // hasOwn reports whether the replica holds, or will hold again, something that is

@@ -244,10 +244,7 @@ func (s *situation) replicasByNode(sv *service, replicas map[swarm.Replica]*repl
 // replicasBySlot takes from replicas as many as are wanted, by the order of
 // keptFirst; what is missing gets the lowest free numbers.
 func (s *situation) replicasBySlot(sv *service, replicas map[swarm.Replica]*replica) {
-	wanted := sv.want.Replicas
-	if scale, ok := s.view.Record.Scale[sv.name]; ok {
-		wanted = scale
-	}
+	wanted, _ := s.view.Record.ReplicasOf(sv.want)
 	if s.view.Record.IsIdle() && !sv.ends { // a job that had run would run again
 		wanted = 0
 	}

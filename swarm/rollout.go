@@ -21,7 +21,7 @@ type StackRecord struct {
 	Quarantine []Quarantined     `cbor:"10,keyasint,omitempty"` // newest first, at most HistoryLimit
 	Suspended  string            `cbor:"11,keyasint,omitempty"` // why an operator suspended it, or empty
 	Removing   bool              `cbor:"12,keyasint,omitempty"` // its services go; the record follows when they are gone
-	Scale      map[string]int    `cbor:"13,keyasint,omitempty"` // replicas by service, until a revision changes that service
+	Scale      map[string]int    `cbor:"13,keyasint,omitempty"` // an operator's replicas by service; see ReplicasOf
 	Generation map[string]uint64 `cbor:"14,keyasint,omitempty"` // restarts asked for, by service
 	Warnings   []Finding         `cbor:"15,keyasint,omitempty"` // of Head
 	Version    uint64            `cbor:"16,keyasint,omitempty"` // raft index of the last change by anyone but the reconciler
@@ -34,6 +34,10 @@ type StackRecord struct {
 	Transfer *Transfer `cbor:"161,keyasint,omitempty" json:",omitempty"` // carried out when Head is accepted
 
 	Gate *Gate `cbor:"240,keyasint,omitempty"` // nil if Head needs no release
+
+	// ScaleEnds has the definitions in Accepted that do not inherit their service's Scale. The scale stays
+	// with the revision that it was set on, and ends when such a definition is in Healthy.
+	ScaleEnds map[string]ServiceVersion `cbor:"375,keyasint,omitempty" json:",omitempty"`
 
 	Stop StackStop `cbor:"270,keyasint,omitzero"`
 

@@ -73,7 +73,8 @@ func (p *Part) followRemoval(stack Stack) State {
 
 func (p *Part) followScale(stack Stack) State {
 	for service, wanted := range p.Replicas {
-		if replicas, scaled := stack.Scale[service]; !scaled || replicas != wanted {
+		_, ends := stack.ScaleEnds[service]
+		if replicas, scaled := stack.Scale[service]; !scaled || ends || replicas != wanted {
 			return State{Outcome: Superseded}
 		}
 	}

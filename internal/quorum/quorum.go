@@ -149,10 +149,8 @@ func (s Stack) replicas(def *swarm.Service) int {
 	if def == nil {
 		return 0
 	}
-	if scale, scaled := s.Record.Scale[def.Name]; scaled {
-		return scale
-	}
-	return def.Replicas
+	replicas, _ := s.Record.ReplicasOf(def)
+	return replicas
 }
 
 func (s Stack) addMembers(g *Group, sv service) {

@@ -54,10 +54,7 @@ func Wanted(stack swarm.StackRecord, service swarm.Service, tasks []swarm.Task) 
 	if service.Mode.Job() || service.Schedule.Line != "" {
 		return "1"
 	}
-	replicas, scaled := stack.Scale[service.Name]
-	if !scaled {
-		replicas = service.Replicas
-	}
+	replicas, _ := stack.ReplicasOf(&service)
 	id := swarm.NewServiceID(stack.Name, service.Name)
 	var slots []int
 	for i := range tasks {

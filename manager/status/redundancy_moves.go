@@ -141,10 +141,7 @@ func (p *placedSet) locate(record swarm.StackRecord, live map[string][]*swarm.Ta
 	p.layout = spread.NewLayout(p.Keys, p.Group)
 	for _, name := range p.Services {
 		service, _ := p.content.Service(name)
-		wanted, scaled := record.Scale[name]
-		if !scaled {
-			wanted = service.Replicas
-		}
+		wanted, _ := record.ReplicasOf(&service)
 		if len(live[name]) != wanted {
 			return false
 		}

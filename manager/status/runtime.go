@@ -33,7 +33,7 @@ type tally struct {
 func (s Snapshot) ServiceOf(r swarm.StackRecord, service swarm.Service, tasks []swarm.Task) Service {
 	id := swarm.NewServiceID(r.Name, service.Name)
 	count := s.count(r, service, tasks)
-	_, scaled := r.Scale[service.Name]
+	_, scaled := r.ReplicasOf(&service)
 
 	return Service{
 		ID: string(id), Mode: string(service.Mode),

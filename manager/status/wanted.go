@@ -26,16 +26,14 @@ func (s Snapshot) wantedOf(r swarm.StackRecord, service swarm.Service, tasks []s
 	content, _ := s.ContentOf(Target(r))
 	w := wanted{
 		shot:    s,
-		Service: service, id: swarm.NewServiceID(r.Name, service.Name), replicas: service.Replicas,
+		Service: service, id: swarm.NewServiceID(r.Name, service.Name),
 		generation: r.Generation[service.Name],
 		ends:       service.Mode.Job() || content != nil && content.Awaits(service.Name),
 		rolls:      !r.Rollout.Phase.Ended(),
 		first:      r.Healthy.Content == "",
 		stopped:    r.Rollout.Phase == swarm.PhasePaused || r.Rollout.Phase == swarm.PhaseFailed,
 	}
-	if scaled, ok := r.Scale[service.Name]; ok {
-		w.replicas = scaled
-	}
+	w.replicas, _ = r.ReplicasOf(&service)
 	if r.Removing || r.IsIdle() && !w.ends {
 		w.replicas = 0
 	}

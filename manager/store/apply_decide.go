@@ -36,6 +36,7 @@ func (ch *change) decide(d Decide) error {
 		return fmt.Errorf("apply decision for stack %q: %w", name, err)
 	}
 	ch.progress(&record, d.Decision)
+	dropScale(&record, d.EndScale...)
 	noteServiceRenames(&record, d.ServiceRenames)
 	put(ch.txn, tableStacks, record) // Version stays: the reconciler's own changes void nothing
 	ch.marks.stack(name)

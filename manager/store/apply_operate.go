@@ -13,6 +13,7 @@ import (
 
 // operate writes an operator's word on a stack.
 func (ch *change) operate(o Operate) error {
+	defer ch.putScaleEnds(o.ScaleEnds) // last, because an approval may rename the stack
 	if o.Approve != "" {
 		return ch.approve(o.Approve)
 	}
@@ -99,7 +100,8 @@ func scale(record *swarm.StackRecord, replicas map[string]int) (string, error) {
 		next[service] = n
 		words = append(words, fmt.Sprintf("%s to %d", service, n))
 	}
-	record.Scale = next
+	// During a rollout, the scale is for both revisions.
+	record.Scale, record.ScaleEnds = next, without(record.ScaleEnds, slices.Collect(maps.Keys(replicas)))
 	return "scaled " + strings.Join(words, ", "), nil
 }
 

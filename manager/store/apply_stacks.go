@@ -26,6 +26,7 @@ func (ch *change) acceptStacks(a AcceptStacks) error {
 			return fmt.Errorf("accept stacks: %w", err)
 		}
 	}
+	ch.putScaleEnds(a.ScaleEnds)
 	return nil
 }
 
@@ -90,7 +91,7 @@ func (ch *change) acceptStack(source swarm.SourceID, s AcceptStack, automaticDri
 			release(&record, s.Head.Content)
 		}
 		if record.Gate == nil || s.Applied != nil {
-			record.Scale = without(record.Scale, s.Rescale)
+			dropScale(&record, s.Rescale...)
 		}
 		record.Preview = s.Preview
 		if record.Applied = s.Applied; s.Applied != nil {
@@ -209,7 +210,7 @@ func movedID(id string, from, to swarm.StackName) string {
 }
 
 // without returns the map without those keys, and leaves the map as it is.
-func without(m map[string]int, names []string) map[string]int {
+func without[V any](m map[string]V, names []string) map[string]V {
 	if len(m) == 0 || len(names) == 0 {
 		return m
 	}

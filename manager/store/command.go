@@ -112,6 +112,8 @@ type AcceptStacks struct {
 
 	AutomaticDrills bool `cbor:"130,keyasint,omitempty"` // for the stacks that the command creates
 	LogKeys         bool `cbor:"350,keyasint,omitempty"` // stacks that the command creates or renames get a LogKey
+
+	ScaleEnds []ScaleEnds `cbor:"375,keyasint,omitempty"`
 }
 
 // AcceptStack is one stack of a commit. With a Problem, Head is kept and
@@ -125,7 +127,7 @@ type AcceptStack struct {
 	Problem  *swarm.Problem  `cbor:"5,keyasint,omitempty"`
 	Warnings []swarm.Finding `cbor:"6,keyasint,omitempty"`
 	Removed  bool            `cbor:"7,keyasint,omitempty"`
-	Rescale  []string        `cbor:"8,keyasint,omitempty"` // services that changed: an operator's scale of them ends
+	Rescale  []string        `cbor:"8,keyasint,omitempty"` // services whose scale by an operator ends at once
 	Version  uint64          `cbor:"9,keyasint,omitempty"` // StackRecord.Version that it was judged on; a later one voids the command; 0 asks for none
 
 	Inputs swarm.Inputs `cbor:"80,keyasint,omitzero"` // of Head
@@ -184,6 +186,8 @@ type Decide struct {
 	DropEndpoints []swarm.ServiceID        `cbor:"5,keyasint,omitempty"`
 	Volumes       []swarm.KeptVolume       `cbor:"6,keyasint,omitempty"` // new or changed
 
+	EndScale []string `cbor:"375,keyasint,omitempty"` // services whose StackRecord.ScaleEnds have become healthy
+
 	// Undisturbed voids the decision if one of these tasks has ended, or was asked to stop or reload.
 	Undisturbed []swarm.TaskID `cbor:"7,keyasint,omitempty"`
 
@@ -218,6 +222,8 @@ type Operate struct {
 
 	Stop  bool `cbor:"270,keyasint,omitempty"`
 	Start bool `cbor:"271,keyasint,omitempty"`
+
+	ScaleEnds []ScaleEnds `cbor:"375,keyasint,omitempty"` // accompanies an operation that accepts a revision
 
 	Promote []string `cbor:"10,keyasint,omitempty"` // services whose canary ends now
 

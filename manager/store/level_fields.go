@@ -324,6 +324,11 @@ var since = sync.OnceValue(func() map[string]int {
 
 		fieldOf[swarm.Quarantined]("Manual"): swarm.ChangeLevel,
 
+		fieldOf[AcceptStacks]("ScaleEnds"):      swarm.ChangeLevel,
+		fieldOf[Operate]("ScaleEnds"):           swarm.ChangeLevel,
+		fieldOf[Decide]("EndScale"):             swarm.ChangeLevel,
+		fieldOf[swarm.StackRecord]("ScaleEnds"): swarm.ChangeLevel,
+
 		fieldOf[swarm.GenericResource]("Numbered"): 11,
 
 		fieldOf[swarm.Notification]("Problem"):   swarm.ConditionsLevel,

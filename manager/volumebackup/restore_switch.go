@@ -166,9 +166,7 @@ func (t *term) wantsReplicas(ctx context.Context, view *store.View, r swarm.Rest
 	record, _ := view.Stack(r.Service.Stack())
 	services, _ := t.mountingServices(ctx, view, r.Service.Stack(), r.Volume) // without them, there is nothing to wait for
 	return !record.IsIdle() && !record.IsStopped() && slices.ContainsFunc(services, func(s swarm.Service) bool {
-		if replicas, scaled := record.Scale[s.Name]; scaled {
-			s.Replicas = replicas
-		}
+		s.Replicas, _ = record.ReplicasOf(&s)
 		wanted := r.Slots == "" || r.Slots.Overlaps(volumeslots.Wanted(record, s, view.Tasks(record.Name)))
 		return s.Name == r.Service.Name() && (s.Replicas > 0 && wanted || s.Mode.PerNode())
 	})

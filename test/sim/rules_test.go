@@ -323,12 +323,9 @@ func (f *story) limits(view *store.View, record swarm.StackRecord) (limit, wante
 	for _, content := range []swarm.Digest{goal, record.Healthy.Content} {
 		if service, known := f.rules.sim.library.stack(content).Service("web"); known {
 			consider(service)
-			wanted = service.Replicas
+			wanted, _ = record.ReplicasOf(&service)
 			break
 		}
-	}
-	if scaled, is := record.Scale["web"]; is {
-		wanted = scaled
 	}
 	return limit, wanted
 }

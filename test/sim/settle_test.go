@@ -186,10 +186,7 @@ func (s *sim) unsettled() string {
 			}
 			slots[task.Slot], wanted[task.ID] = true, true
 		}
-		replicas := service.Replicas
-		if scaled, is := record.Scale["web"]; is {
-			replicas = scaled
-		}
+		replicas, _ := record.ReplicasOf(&service)
 		if len(slots) != replicas {
 			return fmt.Sprintf("%s has %d of %d replicas", name, len(slots), replicas)
 		}

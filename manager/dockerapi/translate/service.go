@@ -37,10 +37,7 @@ func (s Original) service(id swarm.ServiceID, from swarm.Service) docker.Service
 
 // replicas returns the service's current desired replica count.
 func (s Original) replicas(from swarm.Service) uint64 {
-	count := from.Replicas
-	if scaled, ok := s.Record.Scale[from.Name]; ok {
-		count = scaled
-	}
+	count, _ := s.Record.ReplicasOf(&from)
 	if s.Record.Removing || s.Record.IsIdle() || s.Record.IsStopped() {
 		count = 0
 	}
@@ -118,8 +115,9 @@ func (n Networks) prefix(address swarm.Address) netip.Prefix {
 func (s Original) updateStatus(id swarm.ServiceID) *docker.UpdateStatus {
 	rollout := s.Record.Rollout
 	_, scaled := s.Record.Scale[id.Name()]
+	_, replaced := s.Record.ScaleEnds[id.Name()]
 	updated := slices.ContainsFunc(s.Tasks, func(t *swarm.Task) bool { return t.Service == id && t.Rollout == rollout.ID && t.Replaces != "" })
-	if rollout.ID == 0 || scaled || !updated {
+	if rollout.ID == 0 || scaled && !replaced || !updated {
 		return nil
 	}
 	state, message := updateState(rollout.Phase)

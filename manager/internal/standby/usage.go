@@ -64,10 +64,7 @@ func (s Service) wantsToRun(record swarm.StackRecord, tasks []swarm.Task) bool {
 			newest = task
 		}
 	}
-	replicas, scaled := record.Scale[s.Name]
-	if !scaled {
-		replicas = s.Replicas
-	}
+	replicas, _ := record.ReplicasOf(&s.Service)
 	ends := s.Mode.Job() || s.Schedule.Line != "" || newest.Job || newest.Status.State == swarm.TaskComplete
 	return replicas > 0 && !ends && !s.outgoing && !record.IsStopped()
 }

@@ -119,10 +119,7 @@ func replicaHomes(view *store.View, stackView reconciler.View, service swarm.Ser
 		}
 		seen[task.Slot], homes = true, append(homes, home)
 	}
-	wanted, scaled := stackView.Record.Scale[service.Name]
-	if !scaled {
-		wanted = service.Replicas
-	}
+	wanted, _ := stackView.Record.ReplicasOf(&service)
 	for slot := 1; len(homes) < max(wanted, 1) && slot <= max(wanted, 1); slot++ { // stopped, or waiting for its copy
 		at := slices.IndexFunc(kept, func(v swarm.KeptVolume) bool { return v.Slots.Has(slot) || v.Slots == "" && len(kept) == 1 })
 		if at >= 0 && !seen[slot] {
