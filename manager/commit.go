@@ -315,7 +315,7 @@ func (c *candidate) acceptance(now time.Time) (store.AcceptStack, bool) {
 		}
 	}
 	if c.stack != nil {
-		accept.Transfer = c.transfer
+		accept.Transfer, accept.Retry = c.transfer, c.retriesVariables()
 	}
 	if c.stack != nil && !c.head.Unbuilt {
 		accept.Was = c.stack.Was

@@ -78,6 +78,9 @@ func (r *renderer) render(ctx context.Context, from compose.Tree, candidates []*
 	}
 	for i, result := range r.loader.LoadAll(ctx, from, projects) {
 		loadable[i].noteLoaded(result)
+		if r.store.Speaks(swarm.ChangeLevel) {
+			loadable[i].head.Uses = result.Loaded.VariableUse()
+		}
 	}
 	all := r.contentsWith(ctx, candidates)
 	for _, c := range candidates {
@@ -225,7 +228,7 @@ func (r *renderer) checkHolds(ctx context.Context, p *proposal, c *candidate) {
 	}
 	r.matchRebuilt(ctx, c)
 	for _, q := range c.record.Quarantine {
-		if q.Content == c.head.Content {
+		if q.Content == c.head.Content && !c.retriesVariables() {
 			c.problem = &swarm.Problem{Kind: swarm.ProblemQuarantine, Text: fmt.Sprintf(
 				"%s has the same content that failed in %s: %s; change it, or run `gitswarm retry %s`", c.head.Revision.Short(), q.Revision.Short(), q.Why, c.found.Name)}
 		}

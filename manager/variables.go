@@ -82,7 +82,16 @@ func (m *Manager) putVariables(ctx context.Context, name swarm.StackName, reques
 func (m *Manager) nextVariables(ctx context.Context, record swarm.StackRecord, current variables.Set, request control.VariablesRequest, by string) (variables.Set, error) {
 	switch {
 	case !request.Revert:
-		next, err := current.Apply(request, by, m.now())
+		var deployed []variables.Set
+		if record.Name != "" && !record.Removing && !request.Preview && !request.DotEnv {
+			healthy, healthyErr := m.variableSet(ctx, record.Healthy.Variables)
+			base, baseErr := m.variableSet(ctx, revisions.Base(record).Variables)
+			if err := errors.Join(healthyErr, baseErr); err != nil {
+				return current, err
+			}
+			deployed = []variables.Set{healthy, base}
+		}
+		next, err := current.Change(request, deployed, by, m.now())
 		if err != nil {
 			return next, failure.Invalid(err.Error(), "")
 		}
@@ -119,29 +128,62 @@ func (m *Manager) Variables(ctx context.Context, include func(swarm.StackName, s
 		if !include(stored.Stack, stored.Source) {
 			continue
 		}
-		var running swarm.Rendered
-		if record, _ := view.Stack(stored.Stack); !stored.Preview {
-			running = status.Target(record)
-			if record.Frozen() && running.Content != record.Healthy.Content { // waits for `start` or `resume`
-				running = record.Healthy
-			}
+		var record swarm.StackRecord
+		if !stored.Preview {
+			record, _ = view.Stack(stored.Stack)
 		}
-		set, setErr := m.variableSet(ctx, stored.Content)
-		deployed, deployedErr := m.variableSet(ctx, running.Variables)
-		stack, err := m.content(ctx, running.Content)
-		if err := errors.Join(setErr, deployedErr, err); err != nil {
+		described, err := m.describeVariables(ctx, stored, record)
+		if err != nil {
 			return nil, fmt.Errorf("list variables of %s: %w", stored.Stack, err)
 		}
-		for _, name := range slices.Sorted(maps.Keys(set.Values)) {
-			value := set.Values[name]
-			old, had := deployed.Values[name]
-			list = append(list, control.Variable{
-				Stack: string(stored.Stack), Name: name, Preview: stored.Preview, Changed: value.At, By: value.By,
-				Exposed: value.Exposed || exposes(stack, name), Deployed: had && old.Text == value.Text,
-			})
-		}
+		list = append(list, described...)
 	}
 	return list, nil
+}
+
+// describeVariables calls a value deployed if it is in both revisions that a rollout is between.
+func (m *Manager) describeVariables(ctx context.Context, stored store.Variables, record swarm.StackRecord) (list []control.Variable, err error) {
+	from, to := record.Healthy, status.Target(record)
+	if from.Content == "" && !record.Rollout.Touched.IsZero() {
+		from = record.Rollout.To
+	}
+	if record.Frozen() && to.Content != from.Content { // waits for `start` or `resume`
+		to = from
+	}
+	set, setErr := m.variableSet(ctx, stored.Content)
+	before, beforeErr := m.variableSet(ctx, from.Variables)
+	after, afterErr := m.variableSet(ctx, to.Variables)
+	stack, err := m.content(ctx, to.Content)
+	undeployed := slices.Concat(set.Differences(before), set.Differences(after))
+	for _, name := range slices.Sorted(maps.Keys(set.Values)) {
+		value, used := set.Values[name], from.Uses.MayInclude(name)
+		old, had := before.Values[name]
+		list = append(list, control.Variable{
+			Stack: string(stored.Stack), Name: name, Preview: stored.Preview, Changed: value.At, By: value.By,
+			Exposed: value.Exposed || exposes(stack, name), Unused: isUnused(record, name),
+			Deployed: used && !slices.Contains(undeployed, name), Outdated: used && had && old.Text != value.Text,
+		})
+	}
+	return list, errors.Join(setErr, beforeErr, afterErr, err)
+}
+
+// isUnused reports whether neither the revision that runs nor the newest commit refers to a variable.
+func isUnused(record swarm.StackRecord, variable string) bool {
+	return !status.Target(record).Uses.MayInclude(variable) && !record.Head.Uses.MayInclude(variable)
+}
+
+// OutdatedVariables returns the variables that a stack's accepted revision uses, and that have been set or
+// removed since it was rendered.
+func (m *Manager) OutdatedVariables(ctx context.Context, name swarm.StackName) ([]string, error) {
+	view := m.store.View()
+	record, _ := view.Stack(name)
+	if record.Preview != nil { // its variables are stored under another name
+		return nil, nil
+	}
+	stored, storedErr := m.variableSet(ctx, view.Variables(record.Source, name, false))
+	accepted, err := m.variableSet(ctx, record.Accepted.Variables)
+	unused := func(variable string) bool { return !record.Accepted.Uses.MayInclude(variable) }
+	return slices.DeleteFunc(stored.Differences(accepted), unused), errors.Join(storedErr, err)
 }
 
 // markVariables marks the current variables as live, and those that a rollback can restore.

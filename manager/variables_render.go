@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose"
+	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/security/secretspec"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -81,7 +82,7 @@ func (c *candidate) noteVariableChange(running map[swarm.StackName]string) {
 	old := c.record
 	problem, used := running[old.Name]
 	if problem != "" {
-		c.addFindings([]swarm.Finding{{Rule: "variables", Class: swarm.Warned, Text: problem}})
+		c.addFindings([]swarm.Finding{{Rule: changelog.VariablesRule, Class: swarm.Warned, Text: problem}})
 	}
 	if c.touch != touchNo || old.Applied != nil {
 		return
@@ -101,12 +102,23 @@ func (c *candidate) noteVariableChange(running map[swarm.StackName]string) {
 
 	// A commit that failed is tried again only for variables that no other revision uses, and one that
 	// an operator rolled back never is.
-	manual := slices.ContainsFunc(old.Quarantine, func(q swarm.Quarantined) bool {
-		return q.Revision == old.Head.Revision && q.IsManual()
-	})
+	manual := changelog.HeadRolledBackManually(old)
 	if failure := revisions.Failure(old); failure != nil && c.stack != nil && (used || manual || c.head.Content == old.Head.Content) {
 		c.problem = failure
 	}
+}
+
+// retriesVariables reports whether new variables ask for quarantined content of the commit that runs:
+// values that an operator had rolled back, or failed ones that are set once more. `gitswarm retry` cannot
+// do that, because it deploys the newest commit.
+func (c *candidate) retriesVariables() bool {
+	old, running := c.record, revisions.Base(c.record).Revision
+	isNew := c.head.Variables != old.Head.Variables && c.head.Variables != old.Accepted.Variables
+	runs := c.head.Revision == running || c.touch == touchNo && old.Head.Revision == running
+	bypassesProblem := c.problem != nil && c.head.Content == old.Accepted.Content // it would roll out at once
+	return isNew && runs && !bypassesProblem && slices.ContainsFunc(old.Quarantine, func(q swarm.Quarantined) bool {
+		return q.Content == c.head.Content && (q.IsManual() || c.variables.Repeated)
+	})
 }
 
 // describeSealed records what plans and inspect may know about a service that is about to be sealed.

@@ -114,6 +114,8 @@ func (a *accepter) deployVariables(ctx context.Context, view *store.View, source
 		return false, err
 	case c.problem != nil && c.problem.Kind == swarm.ProblemApproval:
 		return false, errors.New("they change where it keeps its data, which needs a commit")
+	case c.problem != nil && c.problem.Kind == swarm.ProblemQuarantine:
+		return false, errors.New("it has failed with these values before; to try them again, set them once more")
 	case c.problem != nil:
 		return false, errors.New(c.problem.Text)
 	case c.head.Unbuilt:
@@ -122,10 +124,11 @@ func (a *accepter) deployVariables(ctx context.Context, view *store.View, source
 		return false, nil
 	}
 	next := swarm.Rendered{
-		Revision: base.Revision, Content: c.head.Content, Variables: c.head.Variables,
+		Revision: base.Revision, Content: c.head.Content, Variables: c.head.Variables, Uses: c.head.Uses,
 		Author: c.variables.By, Subject: c.variables.Summary, Committed: c.variables.At,
 	}
 	accept := &store.AcceptStacks{Stacks: revisions.Instead(record, next, record.Accepted)}
+	accept.Stacks[0].Retry = c.retriesVariables()
 	if absent { // no commit follows that would mark the variables as rendered, so this speaks for the source
 		accept.Source, accept.Status, accept.Stacks[0].Released = source.ID, source.Status, true
 		accept.Stacks[1].Head.Variables = next.Variables

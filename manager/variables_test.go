@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/security/secretspec"
 	"github.com/gitswarm/gitswarm/manager/status"
@@ -259,5 +260,109 @@ func TestEncryptedValueHidesNoOtherVariables(t *testing.T) {
 	s.until("the upgrade has read the stack", func(*store.View) bool { return s.record("shop").Inputs.Build == "newer" })
 	if reread := s.record("shop").Reread; reread != nil {
 		t.Errorf("an upgrade reports a difference: %s", reread.Why)
+	}
+}
+
+func (s *site) variable(name string) control.Variable {
+	s.Helper()
+	list, err := s.manager.Variables(s.Context(), func(swarm.StackName, swarm.SourceID) bool { return true })
+	must(s.T, err)
+	return list[slices.IndexFunc(list, func(v control.Variable) bool { return v.Name == name })]
+}
+
+// variablesEnd changes variables, and checks the outcome of the change that this must record.
+func (s *site) variablesEnd(request control.VariablesRequest, want changelog.Outcome) {
+	s.Helper()
+	id := s.config.Store.View().LastChange() + 1
+	s.changeVariables(request)
+	var change changelog.Change
+	s.until("the change has ended or waits", func(v *store.View) bool {
+		change, _ = v.Change(id)
+		return change.State().Outcome.Final() || change.State().Outcome == changelog.Waiting
+	})
+	if change.Kind != changelog.Variables || change.State().Outcome != want {
+		s.Fatalf("the %q change is %+v, want %s", change.Kind, change.State(), want)
+	}
+}
+
+func passwordRequest(value string) control.VariablesRequest {
+	return control.VariablesRequest{Set: map[string]string{"PASSWORD": value}}
+}
+
+func TestRepeatedVariablesReachTheCommitThatARollbackRestored(t *testing.T) {
+	const optional = "    environment: {PASSWORD: '${PASSWORD:-removed}', OTHER: $OTHER}\n"
+	for want, request := range map[string]control.VariablesRequest{
+		"second": passwordRequest("second"), "removed": {Remove: []string{"PASSWORD"}},
+	} {
+		t.Run(want, func(t *testing.T) {
+			s := siteWithVariables(t)
+			s.setVariable("OTHER", "value")
+			s.pushWeb("1", optional)
+			good := s.healthy("shop").Accepted.Revision
+			s.pushWeb("2", optional)
+			s.healthy("shop")
+			s.variablesEnd(request, changelog.Succeeded)
+			_, err := s.manager.Rollback(t.Context(), "shop", good, "ana")
+			must(t, err)
+			s.runsImageWithPassword("1", "first")
+			if names, err := s.manager.OutdatedVariables(t.Context(), "shop"); !slices.Equal(names, []string{"PASSWORD"}) {
+				t.Errorf("outdated: %v, %v", names, err)
+			}
+			s.variablesEnd(request, changelog.Succeeded)
+			s.runsImageWithPassword("1", want)
+			s.variablesEnd(control.VariablesRequest{Set: map[string]string{"UNUSED": "value"}}, changelog.Succeeded)
+			s.runsImageWithPassword("1", want)
+		})
+	}
+}
+
+func TestRolledBackVariableCanBeSetAgain(t *testing.T) {
+	for name, block := range map[string]func(*site){
+		"newest commit":  func(*site) {},
+		"earlier commit": func(s *site) { s.pushFailing("shop", monitored("2", withPassword)) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := siteWithVariables(t)
+			block(s)
+			s.variablesEnd(passwordRequest("second"), changelog.Succeeded)
+			second := s.config.Store.View().Tasks("shop")
+			_, err := s.manager.Rollback(t.Context(), "shop", "", "ana")
+			must(t, err)
+			s.runsWithPassword("first")
+			s.variablesRendered()
+
+			live := slices.IndexFunc(second, func(t swarm.Task) bool { return t.Status.State.Live() })
+			s.withAgentPaused(func() { s.crashing = second[live].Spec })
+			s.variablesEnd(passwordRequest("second"), changelog.RolledBack)
+			s.variablesEnd(passwordRequest("second"), changelog.RolledBack)
+			if v := s.variable("PASSWORD"); v.Deployed || !v.Outdated {
+				t.Errorf("the failed value is %+v", v)
+			}
+			s.withAgentPaused(func() { s.crashing = "" })
+			s.variablesEnd(passwordRequest("second"), changelog.Succeeded)
+			s.runsImageWithPassword("1", "second")
+		})
+	}
+}
+
+func TestRepeatedVariableOfAnAppliedStackStillWaits(t *testing.T) {
+	s := siteWithVariables(t)
+	_, err := s.apply(map[string]string{"shop/compose.yaml": web("2", withPassword)}, nil)
+	must(t, err)
+	s.waitForImage("shop", "2")
+	s.variablesEnd(passwordRequest("second"), changelog.Waiting)
+	s.variablesEnd(passwordRequest("second"), changelog.Waiting)
+}
+
+func TestUnusedVariableIsNotDeployed(t *testing.T) {
+	s := siteWithVariables(t)
+	s.setVariable("LEVEL", "debug")
+	if v := s.variable("LEVEL"); v.Deployed || !v.Unused {
+		t.Errorf("before a service uses it: %+v", v)
+	}
+	s.pushWeb("1", "    environment: [LEVEL]\n")
+	s.healthy("shop")
+	if v := s.variable("LEVEL"); !v.Deployed || v.Unused {
+		t.Errorf("once a service uses it: %+v", v)
 	}
 }

@@ -168,6 +168,7 @@ func (s *step) wentBack() {
 		s.decision.Settle = s.mixed()
 		s.decision.Healthy = &swarm.Rendered{
 			Revision: r.From.Revision, Author: r.From.Author, Subject: r.From.Subject, Committed: r.From.Committed,
+			Variables: r.From.Variables,
 		}
 	}
 	s.happened("rollout", nil, r.To.Revision.Short()+" was rolled back to "+r.From.Revision.Short()+": "+r.Why)

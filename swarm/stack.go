@@ -48,6 +48,8 @@ type Rendered struct {
 	Unbuilt bool `cbor:"215,keyasint,omitempty"`
 
 	Variables Digest `cbor:"255,keyasint,omitempty"` // secret blob: the stored variables that it was rendered with
+
+	Uses VariableUse `cbor:"375,keyasint,omitempty" json:"-"` // outside of Content, whose digest must not depend on it
 }
 
 // Mode says how many tasks a service has, and whether they end.

@@ -212,6 +212,7 @@ func (c *conversion) environmentOf(from types.ServiceConfig) (map[string]string,
 		data, err := c.readRequired(from.Name, "env_file", envFile.Path, maxFileBytes)
 		name := inside(c.project.Dir, envFile.Path)
 		isDotEnv := name == inside(c.project.Dir, ".env")
+		c.secrecy.passesAll = c.secrecy.passesAll || isDotEnv
 		switch {
 		case !absent(err):
 		case isDotEnv && (c.project.WorkTree == nil && len(c.project.Stored) > 0 || len(c.dotEnvValues()) > 0):

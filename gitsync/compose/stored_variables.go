@@ -43,6 +43,10 @@ type secrecy struct {
 	Env     []secretEnv     `cbor:"2,keyasint,omitempty"`
 	Extends map[string]bool `cbor:"3,keyasint,omitempty"` // services that may inherit from any other
 
+	Readable swarm.VariableUse `cbor:"4,keyasint,omitempty"`
+
+	lookedUp   []string        // variables that env files refer to
+	passesAll  bool            // a service has `env_file: .env`
 	referenced map[string]bool // stored variables that env files may have copied into others
 	exposures  []swarm.Finding // refused uses in public keys
 }
@@ -76,6 +80,7 @@ func (l *loading) storedIn(name, value string) (names []string) {
 
 // noteReference records a value that an env file has read, and reports whether it is a stored one.
 func (l *loading) noteReference(name, value string) (found bool) {
+	l.secrecy.lookedUp = append(l.secrecy.lookedUp, name)
 	for other, stored := range l.project.Stored {
 		// An env_file can also read the service's environment, which may contain stored values.
 		copied := l.secrecy.referenced[other] || slices.ContainsFunc(l.secrecy.Env, func(e secretEnv) bool { return e.Name == name })
@@ -195,6 +200,9 @@ func (l *loading) hideStored(result *rendered) {
 		return
 	}
 	result.Secrecy = secrecy{Env: l.secrecy.Env, Extends: l.secrecy.Extends}
+	if len(result.Stack.Services) > 0 {
+		result.Secrecy.Readable = l.variableUse()
+	}
 	if len(l.project.Stored)+len(l.dotEnvValues()) == 0 {
 		return
 	}

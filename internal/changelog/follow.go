@@ -97,7 +97,7 @@ func (p *Part) followVariables(stack Stack) State {
 	switch wanted := p.To.Variables; {
 	case stack.Accepted.Content != "" && stack.Accepted.Variables == wanted:
 		if !p.Accepted() || p.To.Content != stack.Accepted.Content {
-			p.Accept(Variables, stack.StackRecord)
+			p.Accept(variablesAttempt(stack.StackRecord), stack.StackRecord)
 		}
 		return p.followAccepted(stack)
 	case p.Accepted():
@@ -109,8 +109,7 @@ func (p *Part) followVariables(stack Stack) State {
 	case stack.VariablesPending, stack.Problem == nil:
 		return State{Outcome: Pending}
 	}
-	p.To.Revision, p.To.Content = stack.Head.Revision, stack.Head.Content
-	return p.blockedBy(stack)
+	return p.variablesBlockedBy(stack)
 }
 
 // followHead follows a revision until it is accepted. Builds, secrets and variables may still change its content.

@@ -25,9 +25,12 @@ type Variable struct {
 	Name     string    `json:"name"`
 	Preview  bool      `json:"preview" doc:"it is for the stack's previews"`
 	Exposed  bool      `json:"exposed" doc:"it is used in a public key, such as image or ports, or was allowed there"`
-	Deployed bool      `json:"deployed" doc:"the current revision has this value; always false for previews"`
+	Deployed bool      `json:"deployed" doc:"the running revision uses this value; always false for previews"`
 	Changed  time.Time `json:"changed"`
 	By       string    `json:"by,omitempty"`
+
+	Unused   bool `json:"unused,omitempty" doc:"no service refers to it"`
+	Outdated bool `json:"outdated,omitempty" doc:"the running revision has an earlier value"`
 
 	Public *string `json:"public,omitempty" doc:"only on request: the value, if the stack shows it anyway in a public key"`
 }

@@ -144,7 +144,7 @@ func (s *Server) rollback(ctx context.Context, in *onStack[rollbackBody]) (*body
 	done.Body.Revision = string(to)
 	done.Body.Text = fmt.Sprintf("rolling back %s to %s; the newer version of the stack is quarantined", in.Stack, to.Short())
 	record, _ := s.View().Stack(swarm.StackName(in.Stack))
-	done.Body.Warnings = rollbackWarnings(record)
+	done.Body.Warnings = append(rollbackWarnings(record), s.outdatedWarnings(ctx, record)...)
 	for _, warning := range done.Body.Warnings {
 		done.Body.Text += "\nwarning: " + warning
 	}

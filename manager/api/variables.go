@@ -3,13 +3,18 @@ package api
 import (
 	"cmp"
 	"context"
+	"fmt"
 
 	"github.com/gitswarm/gitswarm/internal/control/backend"
 	"github.com/gitswarm/gitswarm/internal/util/envfile"
+	"github.com/gitswarm/gitswarm/internal/util/prose"
 	"github.com/gitswarm/gitswarm/manager/api/access"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
+
+// maxNamedVariables bounds the names in one warning.
+const maxNamedVariables = 10
 
 func (s *Server) variableRoutes(to router) {
 	add(to, reading("list-variables", "/v1/variables", "List stored variables, without their values"), s.listVariables)
@@ -66,7 +71,9 @@ func (s *Server) changeVariables(ctx context.Context, in *struct {
 	}
 	done := Done{Text: in.Stack + ": " + cmp.Or(result.Summary, "no variables changed")}
 	record, exists := s.View().Stack(swarm.StackName(in.Stack))
-	if !in.Body.Preview && exists {
+	// If the values run already, a wait could only report on a newer commit that does not.
+	runsAlready := result.Summary == "" && !record.Frozen() && status.Target(record).Revision != record.Head.Revision
+	if !in.Body.Preview && exists && !runsAlready {
 		done.Stacks = []string{in.Stack}
 	}
 	var source swarm.Source
@@ -85,5 +92,36 @@ func (s *Server) changeVariables(ctx context.Context, in *struct {
 	case record.Suspended != "" || source.Suspended != "":
 		done.Text += "\nthe stack is suspended; it gets the variables when it is resumed"
 	}
+	done.Warnings = s.unusedWarnings(ctx, swarm.StackName(in.Stack), in.Body)
+	for _, warning := range done.Warnings {
+		done.Text += "\nwarning: " + warning
+	}
 	return answer(done)
+}
+
+// unusedWarnings names the variables of a request that reach no container.
+func (s *Server) unusedWarnings(ctx context.Context, stack swarm.StackName, request VariablesRequest) []string {
+	list, err := s.stacks().Variables(ctx, func(name swarm.StackName, _ swarm.SourceID) bool { return name == stack })
+	var unused []string
+	for _, v := range list {
+		if _, set := request.Set[v.Name]; set && v.Unused && !request.Preview {
+			unused = append(unused, v.Name)
+		}
+	}
+	if err != nil || len(unused) == 0 { // the change is stored, so the request has not failed
+		return nil
+	}
+	return []string{fmt.Sprintf("no service uses %s; pass a variable on in the Compose file, as in `environment: [%s]`",
+		prose.List(unused, maxNamedVariables), unused[0])}
+}
+
+// outdatedWarnings names the changes of variables that a rollback takes out of the containers.
+func (s *Server) outdatedWarnings(ctx context.Context, record swarm.StackRecord) []string {
+	names, err := s.stacks().OutdatedVariables(ctx, record.Name)
+	if err != nil || len(names) == 0 { // the rollback has begun, so the request has not failed
+		return nil
+	}
+	return []string{fmt.Sprintf("%s runs with its older values of the variables %s; to give it the stored ones, "+
+		"repeat `gitswarm var set` or `gitswarm var rm` for one of them",
+		record.Accepted.Revision.Short(), prose.List(names, maxNamedVariables))}
 }

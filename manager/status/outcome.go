@@ -156,7 +156,7 @@ func (w wait) judgeNewest(r swarm.StackRecord, source swarm.Source) (Outcome, bo
 		if w.cannotHaveVolume(r) {
 			outcome, ok = refusedOutcome(r), true
 		}
-		if why := variablesWarning(r); why != "" && w.goal.Variables {
+		if why := changelog.VariablesWarning(r); why != "" && w.goal.Variables {
 			outcome.Text = fmt.Sprintf("%s: %s\n%s", r.Name, why, outcome.Text)
 		}
 		return outcome, ok

@@ -204,7 +204,11 @@ func rolledBackProblem(r swarm.StackRecord, stack Stack) Problem {
 	runs := shortCommit(swarm.Revision(stack.Revision))
 	if failure.IsManual() {
 		text := fmt.Sprintf("%s %s; now running %s", shortCommit(bad), why, runs)
-		return Problem{Code: codeRolledBackManually, Since: r.Rollout.Over, Text: text, Command: "gitswarm retry " + stack.Name}
+		command := "gitswarm retry " + stack.Name
+		if r.Preview == nil && r.Head.Variables != Target(r).Variables {
+			text, command = text+" with its earlier variables", "gitswarm var ls "+stack.Name
+		}
+		return Problem{Code: codeRolledBackManually, Since: r.Rollout.Over, Text: text, Command: command}
 	}
 	if onlyVariablesChanged(r) && r.Head.Content != "" {
 		return variablesProblem(r, codeRolledBack, "rolled back", why)

@@ -52,17 +52,6 @@ func UndeployedVariables(r swarm.StackRecord, source swarm.Source) (why, command
 	return "", ""
 }
 
-// variablesWarning says why the running revision did not get new variables while the newest commit is
-// blocked, or returns "".
-func variablesWarning(r swarm.StackRecord) string {
-	for _, f := range r.Warnings {
-		if f.Rule == "variables" {
-			return f.Text
-		}
-	}
-	return ""
-}
-
 func pendingVariablesText(r swarm.StackRecord, source swarm.Source) string {
 	return fmt.Sprintf("%s: new variables are waiting: %s", r.Name, cmp.Or(source.Status.Problem, "loading the stack"))
 }

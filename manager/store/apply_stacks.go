@@ -74,6 +74,9 @@ func (ch *change) acceptStack(source swarm.SourceID, s AcceptStack, automaticDri
 			record.Applied = nil
 		}
 	}
+	if s.Retry {
+		release(&record, s.Head.Content)
+	}
 	switch {
 	case s.Problem != nil:
 		ch.refuse(&record, s)

@@ -133,6 +133,7 @@ type AcceptStack struct {
 	Inputs swarm.Inputs `cbor:"80,keyasint,omitzero"` // of Head
 
 	Released bool `cbor:"240,keyasint,omitempty"` // Head has passed its gate
+	Retry    bool `cbor:"375,keyasint,omitempty"` // Head leaves the quarantine
 
 	KeepsSpread bool `cbor:"130,keyasint,omitempty"` // sets StackRecord.KeepsSpread if Head is a new revision
 

@@ -329,6 +329,10 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[Decide]("EndScale"):             swarm.ChangeLevel,
 		fieldOf[swarm.StackRecord]("ScaleEnds"): swarm.ChangeLevel,
 
+		fieldOf[swarm.Rendered]("Uses"): swarm.ChangeLevel,
+		"variables.Set.Repeated":        swarm.ChangeLevel,
+		fieldOf[AcceptStack]("Retry"):   swarm.ChangeLevel,
+
 		fieldOf[swarm.GenericResource]("Numbered"): 11,
 
 		fieldOf[swarm.Notification]("Problem"):   swarm.ConditionsLevel,

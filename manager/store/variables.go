@@ -106,6 +106,9 @@ func (ch *change) noteVariables(record *swarm.StackRecord, s AcceptStack) {
 	for _, revision := range revisions {
 		if revision.Content == s.Head.Content {
 			revision.Variables = s.Head.Variables
+			if revision.Revision == s.Head.Revision {
+				revision.Uses = s.Head.Uses
+			}
 		}
 	}
 }

@@ -140,9 +140,14 @@ func writeList(a *cli.App, list []control.Variable) {
 		if v.Exposed {
 			visibility = "exposed"
 		}
-		if v.Preview {
+		switch {
+		case v.Preview:
 			state = "for previews"
-		} else if v.Deployed {
+		case v.Unused:
+			state = "unused"
+		case v.Outdated:
+			state = "not deployed (an older value runs)"
+		case v.Deployed:
 			state = "deployed"
 		}
 		table.Add(v.Stack, v.Name, visibility, state, cli.Ago(time.Now(), v.Changed), cli.OrDash(v.By))

@@ -54,6 +54,9 @@ func (Unsupported) Variables(context.Context, func(swarm.StackName, swarm.Source
 func (Unsupported) ExposedVariables(context.Context, swarm.StackName) (map[string]string, error) {
 	return nil, ErrUnsupported
 }
+func (Unsupported) OutdatedVariables(context.Context, swarm.StackName) ([]string, error) {
+	return nil, nil
+}
 func (Unsupported) ChangeVariables(context.Context, swarm.StackName, control.VariablesRequest, string) (control.VariablesResult, error) {
 	return control.VariablesResult{}, ErrUnsupported
 }

@@ -34,6 +34,8 @@ type Set struct {
 	Summary string           `cbor:"2,keyasint,omitempty"`
 	By      string           `cbor:"3,keyasint,omitempty"`
 	At      time.Time        `cbor:"4,keyasint,omitzero"`
+
+	Repeated bool `cbor:"5,keyasint,omitempty"` // it has the values of its predecessor, which were not deployed
 }
 
 // A Value is one variable.
@@ -95,6 +97,41 @@ func (s Set) Apply(request control.VariablesRequest, by string, now time.Time) (
 		delete(values, name)
 	}
 	return s.With(values, by, now), checkLimits(values)
+}
+
+// Change is Apply for a stack whose containers have the deployed sets, which a rollback or a failure leaves
+// behind the stored one. A request for what is stored already is a change as long as one of them lacks it.
+func (s Set) Change(request control.VariablesRequest, deployed []Set, by string, now time.Time) (Set, error) {
+	var undeployed []string
+	for _, other := range deployed {
+		undeployed = append(undeployed, s.Differences(other)...)
+	}
+	slices.Sort(undeployed)
+	undeployed = slices.DeleteFunc(slices.Compact(undeployed), func(name string) bool {
+		_, set := request.Set[name]
+		return !set && !request.Replace && !slices.Contains(request.Remove, name)
+	})
+	request.Remove = slices.DeleteFunc(slices.Clone(request.Remove), func(name string) bool {
+		_, stored := s.Values[name]
+		_, set := request.Set[name]
+		return !stored && !set && slices.Contains(undeployed, name)
+	})
+	next, err := s.Apply(request, by, now)
+	if err == nil && next.Summary == "" && len(undeployed) > 0 {
+		next.Summary, next.Repeated = "repeated the change of "+listNames(undeployed), true
+	}
+	return next, err
+}
+
+// Differences returns the variables that only one of two sets has or whose values differ, sorted.
+func (s Set) Differences(other Set) []string {
+	names := slices.AppendSeq(slices.Collect(maps.Keys(s.Values)), maps.Keys(other.Values))
+	slices.Sort(names)
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool {
+		ours, weHave := s.Values[name]
+		theirs, theyHave := other.Values[name]
+		return weHave == theyHave && ours.Text == theirs.Text
+	})
 }
 
 func checkLimits(values map[string]Value) error {

@@ -44,13 +44,20 @@ function Variables({ stack }) {
       empty=${html`No variables. To store a whole file, run <code>gitswarm var import ${stack || "STACK"} .env</code>.`}
       columns=${{
         Name, Stack: !stack && ((variable) => html`<a href=${linkTo("stacks", variable.stack)}>${variable.stack}</a>`),
-        State: ({ preview, deployed }) => (preview ? "for previews" : deployed ? html`<span class="good">deployed</span>` : html`<${StatusBadge} word="not deployed" />`),
+        State: variableState,
         ...lastChange, Actions: canOperate() && removeVariable,
       }} />
     ${canOperate() && (stack ? html`
       <${ValueForm} key=${stack} what="variable" save=${(name, value) => changeVariables(stack, { set: { [name]: value }, preview: scope === "previews" })}>
         <${Select} label="For" value=${scope} options=${[["stack", stack], ["previews", "its previews"]]} onChange=${setScope} />
       <//>` : html`<p class="muted tools">Choose a stack to set a variable.</p>`)}`;
+}
+
+function variableState({ preview, unused, outdated, deployed }) {
+  if (preview) return "for previews";
+  if (unused) return html`<span class="muted">no service uses it</span>`;
+  if (deployed) return html`<span class="good">deployed</span>`;
+  return html`<${StatusBadge} word="not deployed" />${outdated && " (an older value runs)"}`;
 }
 
 const removeVariable = ({ stack, name, preview }) => html`<${Operation} name="Remove" subject="${name} of ${stack}" danger

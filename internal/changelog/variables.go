@@ -1,0 +1,62 @@
+package changelog
+
+import (
+	"slices"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// VariablesRule is the rule of the finding that VariablesWarning reads.
+const VariablesRule = "variables"
+
+// VariablesWarning says why the running revision did not get new variables while the newest commit is
+// blocked, or returns "".
+func VariablesWarning(stack swarm.StackRecord) string {
+	for _, f := range stack.Warnings {
+		if f.Rule == VariablesRule {
+			return f.Text
+		}
+	}
+	return ""
+}
+
+// HeadRolledBackManually reports whether an operator has rolled back the stack's newest commit.
+func HeadRolledBackManually(stack swarm.StackRecord) bool {
+	return slices.ContainsFunc(stack.Quarantine, func(q swarm.Quarantined) bool {
+		return q.Revision == stack.Head.Revision && q.IsManual()
+	})
+}
+
+// variablesAttempt returns Retry if new variables have released the last rollout's content from the quarantine.
+func variablesAttempt(stack swarm.StackRecord) Kind {
+	last := stack.Rollout
+	wasQuarantined := OfPhase(last.Phase, "").Outcome.Failure() && last.Again.IsZero() && last.From.Content != last.To.Content
+	isQuarantined := slices.ContainsFunc(stack.Quarantine, func(q swarm.Quarantined) bool { return q.Content == last.To.Content })
+	if wasQuarantined && !isQuarantined {
+		return Retry
+	}
+	return Variables
+}
+
+// variablesBlockedBy returns the state of variables that only the newest commit has, which is blocked.
+// If an operator has rolled that commit back, they concern only the one that runs.
+func (p *Part) variablesBlockedBy(stack Stack) State {
+	rolledBack := stack.Problem.Kind == swarm.ProblemQuarantine && stack.Accepted.Revision != stack.Head.Revision
+	if !rolledBack || !HeadRolledBackManually(stack.StackRecord) {
+		p.To.Revision, p.To.Content = stack.Head.Revision, stack.Head.Content
+		return p.blockedBy(stack)
+	}
+	p.To.Revision, p.To.Content = stack.Accepted.Revision, stack.Accepted.Content
+	last := stack.Rollout
+	switch why := VariablesWarning(stack.StackRecord); {
+	case why != "":
+		return State{Failed, Refused, why}
+	case last.To.Content != p.To.Content && p.To.Revision != stack.Healthy.Revision:
+		return State{Outcome: Pending} // the rollback has yet to begin
+	case last.Phase == swarm.PhaseHealthy,
+		last.Phase == swarm.PhaseRolledBack && last.Groups == nil && p.To.Revision == stack.Healthy.Revision:
+		p.To.Content = stack.Healthy.Content
+		return State{Outcome: Succeeded, Cause: Unchanged}
+	}
+	return OfPhase(last.Phase, last.Why)
+}
