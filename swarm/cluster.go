@@ -67,6 +67,8 @@ type ClusterSettings struct {
 	FloatingIP FloatingIPSettings `cbor:"230,keyasint,omitzero"`
 
 	KV KVLimits `cbor:"300,keyasint,omitzero"`
+
+	HistoryRetention time.Duration `cbor:"375,keyasint,omitempty" json:",omitempty"` // of changes and audit events; a year unless set
 }
 
 // LoginSettings name the OpenID provider at which people log in.

@@ -61,6 +61,7 @@ func stage(db *memdb.MemDB, index uint64, c Command) (*memdb.Txn, marks, error) 
 		put(txn, tableMeta, m)
 		return txn, newMarks(), err
 	}
+	ch.markHistory(m)
 	put(txn, tableMeta, ch.meta)
 	put(txn, tableTasks, *ch.tasks)
 	return txn, ch.marks, nil
@@ -172,8 +173,10 @@ func (ch *change) command(c Command) error {
 	case c.PutImageUpdates != nil:
 		return ch.putImageUpdates(*c.PutImageUpdates)
 	case c.Audit != nil:
-		ch.audit(*c.Audit)
+		ch.audit(*c.Audit, c.KeepAudits)
 		return nil
+	case c.Archive != nil:
+		return ch.archive(*c.Archive)
 	case c.WriteKV != nil:
 		ch.writeKV(*c.WriteKV)
 		return nil
@@ -320,15 +323,22 @@ func (ch *change) record(record swarm.StackRecord) {
 }
 
 // event puts an event into the ring.
-func (ch *change) event(e swarm.Event) { ch.appendEvent(tableEvents, &ch.meta.Events, e) }
+func (ch *change) event(e swarm.Event) {
+	ch.appendEvent(tableEvents, &ch.meta.Events, e)
+	ch.evictEvent(tableEvents, ch.meta.Events)
+}
 
-// appendEvent adds an event to a ring that has had count events, and evicts the oldest if it is full.
+// appendEvent adds an event to a ring that has had count events.
 func (ch *change) appendEvent(ring string, count *uint64, e swarm.Event) {
 	e.Index, e.At = ch.index, ch.now
 	*count++
 	put(ch.txn, ring, numbered{Number: *count, Event: e})
-	if *count > eventLimit {
-		if old, ok := get[numbered](ch.txn, ring, eventKey(*count-eventLimit)); ok {
+}
+
+// evictEvent removes the oldest event of a ring that has had count events, if it is full.
+func (ch *change) evictEvent(ring string, count uint64) {
+	if count > eventLimit {
+		if old, ok := get[numbered](ch.txn, ring, eventKey(count-eventLimit)); ok {
 			remove(ch.txn, ring, old)
 		}
 	}

@@ -79,6 +79,9 @@ type Command struct {
 
 	Audit *swarm.Event `cbor:"285,keyasint,omitempty"` // the API: who made a request
 
+	KeepAudits bool                `cbor:"375,keyasint,omitempty"` // with Audit: none is evicted from now on
+	Archive    *changelog.Archival `cbor:"376,keyasint,omitempty"` // the leader
+
 	SetIdle *SetIdle `cbor:"200,keyasint,omitempty"` // the leader, or for whom a preview is to start again
 
 	AdoptVolume *AdoptVolume `cbor:"160,keyasint,omitempty"` // operator

@@ -343,6 +343,12 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.Source]("Statuses"):     swarm.ChangeLevel,
 		fieldOf[swarm.Notification]("Change"): swarm.ChangeLevel,
 
+		fieldOf[Command]("Archive"):                        swarm.ChangeLevel,
+		fieldOf[Command]("KeepAudits"):                     swarm.ChangeLevel,
+		fieldOf[meta]("KeepsAudits"):                       swarm.ChangeLevel,
+		fieldOf[row]("Segment"):                            swarm.ChangeLevel,
+		fieldOf[swarm.ClusterSettings]("HistoryRetention"): swarm.ChangeLevel,
+
 		fieldOf[Command]("Change"):       swarm.ChangeLevel,
 		fieldOf[Command]("SettleChange"): swarm.ChangeLevel,
 		fieldOf[swarm.Problem]("Risks"):  swarm.ChangeLevel,

@@ -57,7 +57,8 @@ type row struct {
 	Receiver *swarm.Receiver `cbor:"170,keyasint,omitempty"`
 	Told     *swarm.Told     `cbor:"172,keyasint,omitempty"`
 
-	Change *changelog.Change `cbor:"360,keyasint,omitempty"`
+	Change  *changelog.Change  `cbor:"360,keyasint,omitempty"`
+	Segment *changelog.Segment `cbor:"375,keyasint,omitempty"`
 
 	KV *kv.Record `cbor:"300,keyasint,omitempty"`
 }
@@ -108,6 +109,9 @@ func writeState(to io.Writer, txn *memdb.Txn) error {
 	writeTable(w, txn, tableBackupTargets, func(v *swarm.BackupTarget) row { return row{BackupTarget: v} })
 	writeTable(w, txn, tableStateBackups, func(v *swarm.StateBackup) row { return row{StateBackup: v} })
 	writeTable(w, txn, tableChanges, func(v *changelog.Change) row { return row{Change: v} })
+	for _, segment := range segmentsIn(txn) {
+		w.row(row{Segment: segment})
+	}
 	for keyspace := range each[kv.Keyspace](txn, tableKeyspaces, byID) {
 		for record := range keyspace.Records() {
 			w.row(row{KV: &record})
@@ -354,6 +358,8 @@ func (r row) put(txn *memdb.Txn, tasks *tasks) error {
 		return txn.Insert(tableTold, r.Told)
 	case r.Change != nil:
 		return insertChange(txn, *r.Change)
+	case r.Segment != nil:
+		return txn.Insert(tableArchive, &archive{append(segmentsIn(txn), r.Segment)})
 	case r.KV != nil:
 		return loadKV(txn, *r.KV)
 	}

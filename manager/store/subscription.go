@@ -17,13 +17,14 @@ type Touched struct {
 	Written    []swarm.NodeID    // sorted; of Nodes, those that may be others than before themselves
 	Sources    []swarm.SourceID  // sorted
 	Hosts      bool              // certificates of host names, or what machines answer an authority
+	History    bool              // enough changes or audit events were added to archive some
 	Index      uint64            // every change up to it was told, now or before; a View may be ahead of it for a moment
 	Changed    uint64            // the last of them, at most Index: what came after it changed nothing that is told
 }
 
 // Empty reports whether nothing was touched.
 func (t Touched) Empty() bool {
-	return !t.Everything && len(t.Stacks) == 0 && len(t.Nodes) == 0 && len(t.Sources) == 0 && !t.Hosts
+	return !t.Everything && len(t.Stacks) == 0 && len(t.Nodes) == 0 && len(t.Sources) == 0 && !t.Hosts && !t.History
 }
 
 // marks collects what was touched.
@@ -33,6 +34,7 @@ type marks struct {
 	nodes      map[swarm.NodeID]bool // true: the node itself was written
 	sources    map[swarm.SourceID]bool
 	hosts      bool
+	history    bool
 	index      uint64 // of the command that was applied last
 	changed    uint64 // of the last one that touched anything
 
@@ -61,12 +63,13 @@ func (m *marks) node(id swarm.NodeID) {
 }
 
 func (m *marks) empty() bool {
-	return !m.everything && len(m.stacks) == 0 && len(m.nodes) == 0 && len(m.sources) == 0 && !m.hosts
+	return !m.everything && len(m.stacks) == 0 && len(m.nodes) == 0 && len(m.sources) == 0 && !m.hosts && !m.history
 }
 
 func (m *marks) add(other marks) {
 	m.everything = m.everything || other.everything
 	m.hosts = m.hosts || other.hosts
+	m.history = m.history || other.history
 	m.index = max(m.index, other.index)
 	m.changed = max(m.changed, other.changed)
 	maps.Copy(m.stacks, other.stacks)
@@ -85,6 +88,7 @@ func (m *marks) touched() Touched {
 		Written:    slices.DeleteFunc(slices.Clone(nodes), func(id swarm.NodeID) bool { return !m.nodes[id] }),
 		Sources:    slices.Sorted(maps.Keys(m.sources)),
 		Hosts:      m.hosts,
+		History:    m.history,
 		Index:      m.index,
 		Changed:    m.changed,
 	}

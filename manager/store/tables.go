@@ -59,7 +59,7 @@ const (
 	byPreview    = "preview" // of stacks: likewise, those of previews
 )
 
-// eventLimit is how many events are kept, and also how many audit events.
+// eventLimit is how many events a ring keeps.
 const eventLimit = 1000
 
 // meta is what the state knows of itself.
@@ -71,6 +71,8 @@ type meta struct {
 	Audits  uint64    `cbor:"285,keyasint,omitempty"` // likewise
 
 	Changes changelog.ID `cbor:"360,keyasint,omitempty"` // the newest
+
+	KeepsAudits bool `cbor:"375,keyasint,omitempty"` // see Command.KeepAudits
 }
 
 // grants is the row of all grants.
@@ -128,6 +130,7 @@ func schema() *memdb.DBSchema {
 	table(s, tableAudit, key[numbered]{func(v *numbered) string { return eventKey(v.Number) }})
 	table(s, tableEvents, key[numbered]{func(v *numbered) string { return eventKey(v.Number) }})
 	addChangeTables(s)
+	addArchiveTables(s)
 
 	stacks := table(s, tableStacks, key[swarm.StackRecord]{func(v *swarm.StackRecord) string { return string(v.Name) }})
 	further(stacks, byPreview, key[swarm.StackRecord]{func(v *swarm.StackRecord) string {
