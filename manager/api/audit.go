@@ -23,7 +23,7 @@ import (
 
 const (
 	auditTimeout   = 5 * time.Second
-	maxAuditDetail = 200 // characters
+	maxAuditDetail = 2000 // characters
 )
 
 // unaudited lists the POST operations that only read, or that are one step of an audited operation.
@@ -36,11 +36,21 @@ var auditedByHandler = []string{"put-keys", "remove-keys", "end-kv-session"}
 // auditedReads lists the GET operations that return data or a credential.
 var auditedReads = []string{"download-volume-backup", "get-webhook"}
 
-// auditedFields lists the request fields that name an object. Viewers can read events, so all other
-// fields are left out: they may hold secrets.
+// auditedFields lists the request fields whose text an event shows. Viewers can read events, so all other
+// texts are hidden: they may hold secrets.
 var auditedFields = []string{
-	"availability", "backup", "environment", "from", "host", "hosts", "name", "network", "node", "plan", "preview", "receiver",
-	"registry", "replicas", "role", "service", "services", "source", "stack", "stacks", "target", "to", "volume",
+	// Objects.
+	"availability", "backup", "branch", "environment", "expose", "from", "host", "hosts", "id", "kind", "name",
+	"network", "node", "nodes", "path", "plan", "preview", "receiver", "ref", "registry", "remove", "replicas",
+	"repository", "role", "rule", "service", "services", "source", "stack", "stacks", "target", "to",
+	"token", "value", "volume",
+	// Options.
+	"approve", "digest", "discovery", "forge", "on", "profiles", "reason", "stateInterval", "subnet", "ttl", "why",
+	// Cluster settings.
+	"acmeEmail", "apiDomain", "apiListen", "buildAllow", "buildCache", "buildCpus", "buildDisk", "buildMemory",
+	"buildNodes", "buildPids", "buildTimeout", "buildWriteRate", "certExpiry", "floatingIp", "floatingIpNodes",
+	"heartbeat", "historyRetention", "httpNodes", "kvSessions", "kvTotalSize", "kvValueSize", "kvWatches",
+	"kvWriteRate", "loadBalancers", "loginHeader", "loginProxies", "oidcClientId", "oidcGroups", "oidcScopes",
 }
 
 // isAudited reports whether successful requests for op are recorded. Webhooks have no user, and the
@@ -69,28 +79,56 @@ func (r *requestSummary) collect(input reflect.Value) {
 		field, value := input.Type().Field(i), reflect.Indirect(input.Field(i))
 		name, _, _ := strings.Cut(cmp.Or(field.Tag.Get("path"), field.Tag.Get("query"), field.Tag.Get("json")), ",")
 		switch {
-		case !value.IsValid() || value.IsZero():
+		case input.Field(i).IsZero(): // a pointer to a zero value turns a setting off
+		case (field.Type.Kind() == reflect.Slice || field.Type.Kind() == reflect.Map) && value.Len() == 0:
 		case field.Anonymous || field.Name == "Body":
 			r.collect(value)
 		case field.Name == "DryRun":
 			r.dryRun = true
-		case slices.Contains(auditedFields, name):
+		case name != "" && name != "-":
 			r.add(name, value)
 		}
 	}
 }
 
-func (r *requestSummary) add(name string, value reflect.Value) {
-	text := fmt.Sprint(value)
+// auditText returns what an event may show of a field: switches, numbers, the keys of a map, and auditedFields.
+func auditText(name string, value reflect.Value) string {
+	const hidden = "(hidden)"
+	var items []string
 	switch {
-	case value.Type() == reflect.TypeFor[[]string](), value.Type() == reflect.TypeFor[map[string]int]():
-		text = strings.ReplaceAll(strings.Trim(strings.TrimPrefix(text, "map"), "[]"), " ", ",")
-	case value.Kind() != reflect.String:
-		return
+	case value.Kind() == reflect.Bool, value.CanInt(), value.CanUint():
+		return fmt.Sprint(value)
+	case value.IsZero():
+		return ""
+	case value.Kind() == reflect.Map:
+		for key, element := range value.Seq2() {
+			item := key.String()
+			if element.CanInt() {
+				item += fmt.Sprint(":", element)
+			}
+			items = append(items, item)
+		}
+		slices.Sort(items)
+	case !slices.Contains(auditedFields, name):
+		return hidden
+	case value.Kind() == reflect.String:
+		items = []string{value.String()}
+	case value.Type() == reflect.TypeFor[[]string]():
+		for _, element := range value.Seq2() {
+			items = append(items, element.String())
+		}
+	default:
+		return hidden
 	}
-	if text == "" || strings.Contains(text, "://") { // a URL may contain a credential
-		return
+	text := strings.Join(items, ",")
+	if strings.Contains(text, "://") { // a URL may contain a credential
+		return hidden
 	}
+	return text
+}
+
+func (r *requestSummary) add(name string, value reflect.Value) {
+	text := auditText(name, value)
 	if stack, _, qualified := strings.Cut(text, "/"); name == "stack" || qualified && (name == "service" || name == "volume") {
 		r.stack = swarm.StackName(stack)
 	}

@@ -49,12 +49,23 @@ func TestOnlySuccessfulChangesAreAudited(t *testing.T) {
 func TestAuditEventsNameObjectsButNoValues(t *testing.T) {
 	type request[T any] struct{ Body T }
 	for want, input := range map[string]any{
-		":op name=db by ana":              &request[SecretRequest]{SecretRequest{Name: "db", Content: []byte("hunter2")}},
-		":op by ana":                      &request[SourceRequest]{SourceRequest{URL: "https://hunter2@git.test", Password: "hunter2"}},
-		"shop:op service=shop/db by ana":  &request[RunRequest]{RunRequest{Service: "shop/db", Args: []string{"hunter2"}, Env: []string{"A=hunter2"}}},
-		"shop:op volume=shop/data by ana": &request[failoverBody]{failoverBody{Volume: "shop/data"}},
-		`:op "source=x by bob\n" by ana`:  &sourceParam{"x by bob\n"},
-		"":                                &request[failoverBody]{failoverBody{Volume: "shop/data", DryRun: true}},
+		":op name=db content=(hidden) by ana":                       &request[SecretRequest]{SecretRequest{Name: "db", Content: []byte("hunter2")}},
+		":op url=(hidden) password=(hidden) by ana":                 &request[SourceRequest]{SourceRequest{URL: "https://hunter2@git.test", Password: "hunter2"}},
+		"shop:op service=shop/db args=(hidden) env=(hidden) by ana": &request[RunRequest]{RunRequest{Service: "shop/db", Args: []string{"hunter2"}, Env: []string{"A=hunter2"}}},
+		"shop:op volume=shop/data by ana":                           &request[failoverBody]{failoverBody{Volume: "shop/data"}},
+		`:op "source=x by bob\n" by ana`:                            &sourceParam{"x by bob\n"},
+		"":                                                          &request[failoverBody]{failoverBody{Volume: "shop/data", DryRun: true}},
+
+		":op rollbackOnErrors=false acmeEabHmacKey=(hidden) httpNodes= by ana": &request[configureBody]{
+			configureBody{RollbackOnErrors: new(false), ACMEEABHMACKey: new("hunter2"), HTTPNodes: new("")},
+		},
+		"shop:op set=A,B remove=C by ana": &onStack[VariablesRequest]{
+			"shop", VariablesRequest{Set: map[string]string{"B": "hunter2", "A": "hunter2"}, Remove: []string{"C"}},
+		},
+		"shop:op replicas=web:0 by ana": &onStack[scaleBody]{"shop", scaleBody{Replicas: map[string]int{"web": 0}}},
+		"shop:op rule=capability value=NET_ADMIN by ana": &request[grantBody]{
+			grantBody{Stack: "shop", Rule: "capability", Value: "NET_ADMIN"},
+		},
 	} {
 		log, got := &auditLog{}, ""
 		server := &Server{Config: Config{Users: log}}
