@@ -305,6 +305,7 @@ test-e2e-slow: setup-data ## the end-to-end tests that make ci leaves out (needs
 test-costs: setup ## Raft entries, fsyncs, processes, netlink messages and allocations per operation, against their budgets (needs root; about 2 minutes)
 	@scripts/setup --costs
 	@$(TEST) -timeout 20m -v ./test/costs
+	@$(TEST) -v ./manager/internal/history -run TestCost -costs
 
 .PHONY: test-demos
 test-demos: setup-data ## every demo except demo-preview and demo-postgres-ha (needs root)

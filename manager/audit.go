@@ -9,6 +9,7 @@ import (
 
 // Audit records an event that says who made an API request.
 func (m *Manager) Audit(ctx context.Context, event swarm.Event) error {
-	_, err := m.store.Propose(ctx, store.Command{By: event.By, Audit: &event})
+	keep := m.store.Speaks(swarm.ChangeLevel)
+	_, err := m.store.Propose(ctx, store.Command{By: event.By, Audit: &event, KeepAudits: keep})
 	return err
 }

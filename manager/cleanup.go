@@ -77,6 +77,9 @@ func (s *clusterState) liveBlobs(ctx context.Context, view *store.View) (map[swa
 	}
 	markBuildBlobs(live, view.Builds())
 	markVariables(live, view)
+	for _, segment := range view.Segments() {
+		live[segment.Blob] = true
+	}
 	for _, task := range view.AllTasks() {
 		live[task.Spec] = true
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/quorum"
 	"github.com/gitswarm/gitswarm/manager/cluster"
 	"github.com/gitswarm/gitswarm/manager/internal/disruption"
+	"github.com/gitswarm/gitswarm/manager/internal/history"
 	"github.com/gitswarm/gitswarm/manager/sources"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -73,6 +74,7 @@ func (l *leader) controllers() []controller.Controller {
 		controller.Wrap("site-fence", l.fence.Lead), // notices that the cluster was restored elsewhere
 		l.runsController(),
 		controller.Poll("cleanup", cleanupInterval, l.cleanUp),
+		history.Archiver{Store: l.store, Blobs: l.blobs}.Controller(),
 		controller.Wrap("managers", l.voters().Lead),
 		controller.Wrap("floating-ip", func(ctx context.Context) error { return cluster.ReconcileFloatingIP(ctx, l.store, l.log) }),
 		controller.PollLater("clock", clockEvery, l.keepTime),

@@ -1,11 +1,14 @@
 package manager
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/internal/builds"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
@@ -41,7 +44,7 @@ func (m *Manager) Retry(ctx context.Context, name swarm.StackName, by string) er
 func (m *Manager) switchRevision(ctx context.Context, record swarm.StackRecord, request control.Switch, approved bool, by string) (swarm.Revision, error) {
 	name, approval := record.Name, consent{plan: request.Plan(record), given: approved}
 	if !request.Retry {
-		target, err := m.renewedTarget(ctx, record, request.To)
+		target, err := m.renewedTarget(ctx, record, request)
 		if err != nil {
 			return "", fmt.Errorf("roll back %s: %w", name, err)
 		}
@@ -105,12 +108,25 @@ func (m *Manager) Rollback(ctx context.Context, name swarm.StackName, to swarm.R
 	return m.switchRevision(ctx, record, control.Switch{To: to}, false, by)
 }
 
+// RollbackToRollout is like Rollback, but selects a retained rollout. One revision may have had several,
+// with different variables or images.
+func (m *Manager) RollbackToRollout(ctx context.Context, name swarm.StackName, rollout uint64, by string) (swarm.Revision, error) {
+	record, err := m.record(name)
+	if err != nil {
+		return "", fmt.Errorf("roll back %s: %w", name, err)
+	}
+	return m.switchRevision(ctx, record, control.Switch{Rollout: rollout}, false, by)
+}
+
 // renewedTarget is what to roll back to, with the secrets of now. A revision that differs
 // by its former secrets alone from the accepted one is none, unless it still serves: then
 // the new secret is what is rolled back.
-func (r *renderer) renewedTarget(ctx context.Context, record swarm.StackRecord, to swarm.Revision) (swarm.Rendered, error) {
+func (r *renderer) renewedTarget(ctx context.Context, record swarm.StackRecord, request control.Switch) (swarm.Rendered, error) {
 	for {
-		target, err := rollbackTarget(record, to)
+		target, err := rollbackTarget(record, request.To)
+		if request.Rollout != 0 {
+			target, err = rolloutTarget(record, request.Rollout)
+		}
 		if err != nil {
 			return target, err
 		}
@@ -123,6 +139,16 @@ func (r *renderer) renewedTarget(ctx context.Context, record swarm.StackRecord, 
 		}
 		record.History = slices.DeleteFunc(slices.Clone(record.History), func(e swarm.Ended) bool { return e.To.Content == target.Content })
 	}
+}
+
+func rolloutTarget(record swarm.StackRecord, id uint64) (swarm.Rendered, error) {
+	for _, ended := range record.History {
+		if ended.ID == id && ended.To.Content != record.Accepted.Content {
+			return ended.To, nil
+		}
+	}
+	return swarm.Rendered{}, errors.New("that version is not retained, or differs from the current one only in " +
+		"external secrets, which a rollback does not restore; use `gitswarm secret set` for those")
 }
 
 func rollbackTarget(record swarm.StackRecord, to swarm.Revision) (swarm.Rendered, error) {
@@ -189,7 +215,9 @@ func (m *Manager) renew(ctx context.Context, name swarm.StackName, renewal build
 	case failedBefore && revisions.Base(record).Revision != head.Revision && record.Rollout.Phase != swarm.PhasePaused:
 		return m.redeployBase(ctx, record, renewal, by)
 	}
-	if err := m.operate(ctx, by, store.Operate{Stack: name, Accept: &head}); err != nil || !failedBefore {
+	cause := &changelog.Request{Summary: "update the images of " + cmp.Or(strings.Join(renewal.Services, ", "), "all services")}
+	command := store.Command{By: by, Change: cause, Operate: &store.Operate{Stack: name, Accept: &head}}
+	if err := m.admit(ctx, command); err != nil || !failedBefore {
 		return err
 	}
 	if record, _ = m.store.View().Stack(name); record.Head.Content != head.Content {

@@ -12,6 +12,7 @@ type Cluster struct {
 	Autolock         bool     `json:"autolock"`
 	CertExpiry       string   `json:"certExpiry"`
 	TaskHistory      int      `json:"taskHistory"`
+	HistoryRetention string   `json:"historyRetention,omitempty" doc:"how long changes and audit events are kept"`
 	SnapshotInterval uint64   `json:"snapshotInterval" doc:"number of Raft log entries between snapshots"`
 	Heartbeat        string   `json:"heartbeat"`
 	AddressPool      []string `json:"addressPool,omitempty" doc:"omitted if the default pool is used"`

@@ -114,6 +114,7 @@ type Change struct {
 	Autolock         *bool
 	CertExpiry       *time.Duration
 	TaskHistory      *int
+	HistoryRetention *time.Duration
 	SnapshotInterval *uint64
 	Heartbeat        *time.Duration
 	ConduitPort      *uint16

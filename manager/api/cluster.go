@@ -17,7 +17,9 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/gitswarm/gitswarm/gitsync/signature"
+	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/security/identity"
+	"github.com/gitswarm/gitswarm/internal/util/duration"
 	"github.com/gitswarm/gitswarm/manager/api/access"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/login"
@@ -30,6 +32,7 @@ type (
 		Autolock         *bool   `json:"autolock,omitempty"`
 		CertExpiry       string  `json:"certExpiry,omitempty" maxLength:"32" doc:"duration, such as 2160h"`
 		TaskHistory      *int    `json:"taskHistory,omitempty" minimum:"1" maximum:"100"`
+		HistoryRetention string  `json:"historyRetention,omitempty" maxLength:"32" doc:"how long to keep changes and audit events, such as 90d"`
 		SnapshotInterval *uint64 `json:"snapshotInterval,omitempty" minimum:"1" maximum:"10000000"`
 		Heartbeat        string  `json:"heartbeat,omitempty" maxLength:"32" doc:"duration, such as 800ms"`
 		WireGuardPort    *uint16 `json:"wireguardPort,omitempty" minimum:"1" maximum:"65534" doc:"UDP port for encrypted networks; the next port is also used"`
@@ -97,6 +100,7 @@ func (s *Server) getCluster(context.Context, *none) (*body[Cluster], error) {
 		TaskHistory: settings.TaskHistory, SnapshotInterval: settings.SnapshotInterval, Heartbeat: settings.Heartbeat.String(),
 		AddressPool: settings.AddressPool, DataPort: settings.DataPort, WireGuardPort: settings.ConduitPort, Pins: Pins(cluster.Authority.Trust),
 		RollbackOnErrors: settings.RollbackOnErrors,
+		HistoryRetention: cmp.Or(settings.HistoryRetention, changelog.DefaultRetention).String(),
 		TraefikLabels:    settings.TraefikLabels, ACMEURL: settings.Certificates.Directory, ACMEEmail: settings.Certificates.Email,
 		ACMEByDNS: settings.Certificates.DNS, LoadBalancers: settings.Balancers, HTTPNodes: settings.HTTPNodes, Policies: settings.Policies, ProviderSettings: login.Shown(settings.Login),
 		ACMEEABKeyID: settings.Certificates.EABKeyID,
@@ -192,6 +196,13 @@ func (s *Server) configure(ctx context.Context, in *struct{ Body configureBody }
 	}
 	if r.Heartbeat != "" {
 		change.Heartbeat = &settings.Heartbeat
+	}
+	if r.HistoryRetention != "" {
+		retention, err := duration.Parse(r.HistoryRetention, 24*time.Hour)
+		if err != nil {
+			return nil, Invalid("history retention: "+err.Error(), "gitswarm cluster set --history-retention 90d")
+		}
+		change.HistoryRetention = &retention
 	}
 	if change == (Change{}) {
 		return nil, Invalid("no settings to change", "see GET /openapi.json for the accepted parameters")

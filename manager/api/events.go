@@ -2,15 +2,18 @@ package api
 
 import (
 	"context"
+	"math"
 	"strings"
 
 	"github.com/gitswarm/gitswarm/manager/api/access"
+	"github.com/gitswarm/gitswarm/manager/internal/history"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
 func (s *Server) events(ctx context.Context, in *eventQuery) (func(context.Context, emitter) error, error) {
-	query, caller := *in, access.CallerOf(ctx)
+	caller := access.CallerOf(ctx)
+	query := history.EventQuery{After: in.Since, Since: in.From, Limit: in.Limit}
 	return func(ctx context.Context, emit emitter) error {
 		changes := s.Changes()
 		defer changes.Close()
@@ -18,19 +21,17 @@ func (s *Server) events(ctx context.Context, in *eventQuery) (func(context.Conte
 			changed := changes.Next()
 			view := s.View()
 			names := status.HostNames(view.Nodes())
-			for _, event := range view.Events(query.Since, query.Limit) {
-				query.Since = max(query.Since, event.Index)
-				if query.Stack != "" && string(event.Stack) != query.Stack || !s.canSeeEvent(caller, event) {
-					continue
-				}
-				if err := emit(s.withEnvironment(eventOf(event, names))); err != nil {
-					return err
-				}
+			recent := view.Events(query.After, math.MaxInt32)
+			query.Stacks = eventStacks(view, caller, in.Stack)
+			err := s.historyOf(view).Events(ctx, recent, query, func(event swarm.Event) error {
+				return emit(s.withEnvironment(eventOf(event, names)))
+			})
+			if err != nil || !in.Follow {
+				return err
 			}
-			if !query.Follow {
-				return nil
+			if query.Limit = 0; len(recent) > 0 {
+				query.After = recent[len(recent)-1].Index
 			}
-			query.Limit = maxEvents
 			if waitForChange(ctx, changed, 0) != nil {
 				return nil
 			}
@@ -38,17 +39,22 @@ func (s *Server) events(ctx context.Context, in *eventQuery) (func(context.Conte
 	}, nil
 }
 
-// canSeeEvent reports whether the caller's token scope includes the event's stack.
-func (s *Server) canSeeEvent(caller access.Caller, event swarm.Event) bool {
-	if caller.Source == "" {
-		return true
+// eventStacks returns the stacks whose events the caller asks for and may see, or nil for all events.
+func eventStacks(view View, caller access.Caller, named string) []string {
+	switch {
+	case caller.Source == "" && named == "":
+		return nil
+	case caller.Source == "":
+		return []string{named}
 	}
-	record, ok := s.View().Stack(event.Stack)
-	return ok && caller.Sees(record.Of())
+	stacks := []string{}
+	for _, record := range view.Stacks() {
+		if (named == "" || named == string(record.Name)) && caller.Sees(record.Of()) {
+			stacks = append(stacks, string(record.Name))
+		}
+	}
+	return stacks
 }
-
-// maxEvents is the number of events that the cluster retains: 1,000 audit events and 1,000 others.
-const maxEvents = 2000
 
 func eventOf(event swarm.Event, names *strings.Replacer) Event {
 	return Event{

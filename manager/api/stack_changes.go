@@ -29,7 +29,7 @@ type (
 		NoCache  bool     `json:"no_cache,omitempty" doc:"build the images again, without the build cache"`
 	}
 	rollbackBody struct {
-		To string `json:"to,omitempty" maxLength:"255" doc:"a revision from the history; defaults to the previous healthy revision"`
+		To string `json:"to,omitempty" maxLength:"255" doc:"a change ID or revision from the history; defaults to the previous healthy revision"`
 	}
 	scaleBody struct {
 		Replicas map[string]int `json:"replicas" minProperties:"1" maxProperties:"1000" doc:"replica count by service; applies until a revision changes the service"`
@@ -126,16 +126,15 @@ func (s *Server) newerImagesHint(ctx context.Context, stack swarm.StackName) str
 
 func (s *Server) rollback(ctx context.Context, in *onStack[rollbackBody]) (*body[Done], error) {
 	var to swarm.Revision
-	if in.Body.To != "" {
-		record, ok := s.View().Stack(swarm.StackName(in.Stack))
-		rendered, found := status.FindRevision(record, in.Body.To)
-		if ok && !found && access.CallerOf(ctx).Sees(record.Of()) {
-			return nil, noRevision(swarm.StackName(in.Stack), in.Body.To)
+	done, err := s.applyToStack(ctx, in.Stack, nil, "", func(stack swarm.StackName) error {
+		request, err := s.rollbackRequest(ctx, stack, in.Body.To)
+		switch {
+		case err != nil:
+		case request.Rollout != 0:
+			to, err = s.rollouts().RollbackToRollout(ctx, stack, request.Rollout, access.By(ctx))
+		default:
+			to, err = s.Rollouts.Rollback(ctx, stack, request.To, access.By(ctx))
 		}
-		to = rendered.Revision
-	}
-	done, err := s.applyToStack(ctx, in.Stack, nil, "", func(stack swarm.StackName) (err error) {
-		to, err = s.Rollouts.Rollback(ctx, stack, to, access.By(ctx))
 		return err
 	})
 	if err != nil {

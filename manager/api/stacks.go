@@ -37,8 +37,9 @@ func (s *Server) stackRoutes(to router) {
 	add(to, reading("status", "/v1/status", "Get an overview of the cluster, problems first"), s.status)
 	add(to, reading("list-stacks", "/v1/stacks", "List stacks"), s.listStacks)
 	add(to, reading("get-stack", "/v1/stacks/{stack}", "Get a stack"), s.getStack)
-	add(to, reading("history", "/v1/stacks/{stack}/history", "List the rollouts of a stack, newest first"), s.history)
+	add(to, reading("history", "/v1/stacks/{stack}/history", "List the changes of a stack, newest first"), s.history)
 	add(to, reading("diff", "/v1/stacks/{stack}/history/{id}/diff", "Show what a rollout changed, key by key"), s.diff)
+	add(to, reading("get-change", "/v1/changes/{id}", "Get a change with all of its stacks"), s.getChange)
 	add(to, reading("inspect", "/v1/inspect", "Get the details of a stack, service or task"), s.inspect)
 	add(to, reading("list-services", "/v1/services", "Services"), s.listServices)
 	add(to, reading("list-tasks", "/v1/tasks", "Tasks"), s.listTasks)
@@ -85,17 +86,6 @@ func (s *Server) getStack(ctx context.Context, in *stackParam) (*body[Stack], er
 	return answer(snap.StackOf(record))
 }
 
-func (s *Server) history(ctx context.Context, in *stackParam) (*body[[]Rollout], error) {
-	name := swarm.StackName(in.Stack)
-	snap := s.snapshot(ctx, name)
-	record, ok := snap.Record(name)
-	if !ok {
-		return nil, snap.noStack(name)
-	}
-
-	return answer(snap.History(record))
-}
-
 func (s *Server) diff(ctx context.Context, in *rolloutParams) (*body[Diff], error) {
 	name := swarm.StackName(in.Stack)
 	snap := s.snapshot(ctx, name)
@@ -104,7 +94,13 @@ func (s *Server) diff(ctx context.Context, in *rolloutParams) (*body[Diff], erro
 		return nil, snap.noStack(name)
 	}
 	diff, ok := status.DiffOf(snap.Snapshot, record, in.ID)
-	if !ok {
+	switch {
+	case ok:
+	case in.ID == 0:
+		diff = Diff{Missing: "the change started no rollout", Parts: []status.ChangedPart{}}
+	case in.ID <= record.Rollout.ID:
+		diff = Diff{Missing: "the revision is no longer stored", Parts: []status.ChangedPart{}}
+	default:
 		return nil, NotFound(fmt.Sprintf("stack %s has no rollout %d", name, in.ID), fmt.Sprintf("run `gitswarm stack history %s` to list the retained rollouts", name))
 	}
 	return answer(diff)

@@ -17,10 +17,11 @@ const lineTimeout = 30 * time.Second
 
 type (
 	eventQuery struct {
-		Stack  string `query:"stack" maxLength:"255"`
-		Since  uint64 `query:"since" doc:"Raft index; defaults to the most recent events"`
-		Limit  int    `query:"limit" minimum:"1" maximum:"2000" default:"100"`
-		Follow bool   `query:"follow" doc:"keep streaming new events"`
+		Stack  string    `query:"stack" maxLength:"255"`
+		Since  uint64    `query:"since" doc:"Raft index; defaults to the most recent events"`
+		Limit  int       `query:"limit" minimum:"0" maximum:"2000" default:"100" doc:"number of matching past events; 0 for all"`
+		From   time.Time `query:"from" doc:"omit the events before this time"`
+		Follow bool      `query:"follow" doc:"keep streaming new events"`
 	}
 	waitQuery struct {
 		Stack    string   `query:"stack" maxLength:"255" doc:"defaults to all stacks"`

@@ -67,6 +67,9 @@ func applyChange(s swarm.ClusterSettings, change control.Change) (swarm.ClusterS
 	if v := change.TaskHistory; v != nil {
 		s.TaskHistory = *v
 	}
+	if v := change.HistoryRetention; v != nil {
+		s.HistoryRetention = *v
+	}
 	if v := change.SnapshotInterval; v != nil {
 		s.SnapshotInterval = *v
 	}

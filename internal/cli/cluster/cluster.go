@@ -57,6 +57,7 @@ func writeCluster(a *cli.App, cluster control.Cluster) {
 		{"certificate expiry", cluster.CertExpiry},
 		{"authority", authority},
 		{"task history", cli.Plural(cluster.TaskHistory, "finished task") + " per slot"},
+		{"history retention", cli.OrDash(cluster.HistoryRetention)},
 		{"snapshot interval", fmt.Sprintf("%d log entries", cluster.SnapshotInterval)},
 		{"heartbeat", cluster.Heartbeat},
 		{"address pool", cmp.Or(strings.Join(cluster.AddressPool, ", "), "default")},

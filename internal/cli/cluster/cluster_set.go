@@ -60,6 +60,7 @@ func addSettingFlags(f *pflag.FlagSet) {
 	f.Bool("autolock", false, "require an unlock key each time a manager's daemon starts")
 	f.Duration("cert-expiry", 0, "validity period of node certificates (minimum 1m)")
 	f.Int("task-history", 0, "number of finished tasks to retain per replica, 1 to 100; below 5, replicas may be rescheduled on nodes where they keep failing")
+	f.Duration("history-retention", 0, "how long to keep the records of changes and audit events (minimum 1d; initially 365d)")
 	f.Uint64("snapshot-interval", 0, "number of Raft log entries between snapshots")
 	f.Duration("heartbeat", 0, "node heartbeat interval (minimum 100ms); a node that misses three heartbeats is marked down")
 	f.Uint16("wireguard-port", 0, "first of two consecutive UDP ports for encrypted (WireGuard) networks; their traffic pauses while nodes switch ports")
@@ -91,6 +92,7 @@ func changedSettings(a *cli.App, f *pflag.FlagSet) (map[string]any, error) {
 	request := map[string]any{}
 	for flag, field := range map[string]string{
 		"autolock": "autolock", "cert-expiry": "certExpiry", "heartbeat": "heartbeat", "task-history": "taskHistory",
+		"history-retention": "historyRetention",
 		"snapshot-interval": "snapshotInterval", "wireguard-port": "wireguardPort", "rollback-on-errors": "rollbackOnErrors",
 		"traefik-labels": "traefikLabels", "force": "force", "load-balancers": "loadBalancers", "http-nodes": "httpNodes",
 		"acme-url": "acmeUrl", "acme-email": "acmeEmail", "acme-by-dns": "acmeByDns", "acme-eab-key-id": "acmeEabKeyId",

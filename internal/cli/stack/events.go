@@ -17,11 +17,12 @@ import (
 func eventsCommand(a *cli.App) *cobra.Command {
 	var follow bool
 	var limit int
+	var sinceText string
 	cmd := &cobra.Command{
 		Use:   "events [STACK]",
 		Short: "Show cluster events",
 		Long:  "Show cluster events, oldest first. With -o json, each event is printed on one line.",
-		Example: "  gitswarm events\n  gitswarm events -f shop\n" +
+		Example: "  gitswarm events\n  gitswarm events -f shop\n  gitswarm events --since 7d\n" +
 			"  gitswarm events -f -o json | jq -r .text",
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -33,6 +34,16 @@ func eventsCommand(a *cli.App) *cobra.Command {
 			if len(args) > 0 {
 				query.Set("stack", args[0])
 			}
+			since, _, err := parseTimeRange(sinceText, "", time.Now())
+			if err != nil {
+				return err
+			}
+			if !since.IsZero() {
+				query.Set("from", since.UTC().Format(time.RFC3339Nano))
+				if !cmd.Flags().Changed("limit") {
+					query.Set("limit", "0")
+				}
+			}
 			err = client.Stream(cmd.Context(), "/v1/events", query, func(line []byte) error { return writeEvent(a, line) })
 			if cmd.Context().Err() != nil {
 				return nil
@@ -41,7 +52,8 @@ func eventsCommand(a *cli.App) *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "stream new events")
-	cmd.Flags().IntVarP(&limit, "limit", "n", 100, "number of past events to show (maximum 2000)")
+	cmd.Flags().IntVarP(&limit, "limit", "n", 100, "number of past events to show (maximum 2000), or 0 for all")
+	cmd.Flags().StringVar(&sinceText, "since", "", "show all events since this long ago (7d) or since this time (15:04)")
 	return a.ListFlags(cli.WarnIfUnknown(cmd))
 }
 

@@ -4,22 +4,29 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"net/url"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/status"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 func historyCommand(a *cli.App) *cobra.Command {
 	var diff bool
+	var limit int
 	cmd := &cobra.Command{
 		Use:   "history STACK",
 		Short: "Show a stack's deployment history",
-		Long: "List a stack's rollouts, newest first. To return to one of them, run `gitswarm rollback STACK REVISION`.\n\n" +
+		Long: "List a stack's changes, newest first: commits, changes of variables, rollbacks, restarts and scaling.\n" +
+			"To return to one whose ROLLBACK column says available, run `gitswarm rollback STACK ID`.\n\n" +
 			"The output of the latest pre_start steps follows the list; -o wide shows it for every rollout.\n\n" +
 			"With --diff, the command shows what each rollout changed since the last healthy rollout before it.\n" +
 			"Settings have the same names as in `gitswarm inspect`. If a file, password or encrypted value changed,\n" +
@@ -31,35 +38,103 @@ func historyCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			path, rollouts := "/v1/stacks/"+url.PathEscape(args[0])+"/history", []status.Rollout{}
-			if err := client.Get(cmd.Context(), path, nil, &rollouts); err != nil {
+			path := "/v1/stacks/" + url.PathEscape(args[0]) + "/history"
+			entries, err := readHistory(cmd.Context(), client, path, limit)
+			if err != nil {
 				return err
 			}
 			if diff {
-				return showDiffs(cmd.Context(), a, client, path, rollouts)
+				return showDiffs(cmd.Context(), a, client, path, entries)
 			}
-			return a.Show(rollouts, func(wide bool) { writeHistory(a, rollouts, wide) })
+			return a.Show(entries, func(wide bool) {
+				writeHistory(a, entries, wide)
+				if len(entries) == limit && !cmd.Flags().Changed("limit") {
+					fmt.Fprintf(a.Stderr, "showing the newest %d changes; pass --limit 0 for all\n", limit)
+				}
+			})
 		},
 	}
 	cmd.Flags().BoolVar(&diff, "diff", false, "show what each rollout changed: key, old value, new value")
+	cmd.Flags().IntVarP(&limit, "limit", "n", control.HistoryPage, "number of changes to show, or 0 for all")
 	return a.ListFlags(cmd)
 }
 
-func writeHistory(a *cli.App, rollouts []status.Rollout, wide bool) {
-	list := a.Table("WHEN", "REVISION", "RESULT", "DURATION", "CHANGE", "REASON")
-	for _, rollout := range rollouts {
-		when, revision := cli.Ago(time.Now(), rollout.Began), cli.ShortRevision(rollout.Revision)
-		if wide {
-			when, revision = rollout.Began.Local().Format(time.DateTime), rollout.Revision
+// readHistory returns the newest entries of a stack's history, or all of them if limit is not positive.
+func readHistory(ctx context.Context, client *cli.Client, path string, limit int) ([]control.HistoryEntry, error) {
+	if limit <= 0 {
+		limit = math.MaxInt
+	}
+	entries, query, size := []control.HistoryEntry{}, url.Values{}, control.HistoryPage
+	for { // the first request has no parameters, which older managers would reject
+		var page []control.HistoryEntry
+		if err := client.Get(ctx, path, query, &page); err != nil {
+			return nil, err
 		}
-		list.Add(when, revision, rollout.Phase, cli.Elapsed(rollout.Began, rollout.Over), cli.OrDash(whose(rollout)+builtNote(rollout)), cli.OrDash(cmp.Or(rollout.Why, rollout.Evidence)))
+		entries = append(entries, page...)
+		isLast := len(page) < size || page[len(page)-1].Change == ""
+		if isLast || len(entries) >= limit {
+			return entries[:min(len(entries), limit)], nil
+		}
+		size = min(limit-len(entries), control.MaxHistoryPage)
+		query = url.Values{"before": {page[len(page)-1].Change}, "limit": {strconv.Itoa(size)}}
+	}
+}
+
+func writeHistory(a *cli.App, entries []control.HistoryEntry, wide bool) {
+	list := a.Table("ID", "WHEN", "REVISION", "RESULT", "DURATION", "ROLLBACK", "CHANGE", "REASON")
+	for _, entry := range entries {
+		when, revision := cli.Ago(time.Now(), entry.Began), cli.ShortRevision(entry.Revision)
+		if wide {
+			when, revision = entry.Began.Local().Format(time.DateTime), entry.Revision
+		}
+		if entry.Rollback == control.RollbackUndeployed {
+			entry.Rollback = ""
+		}
+		reason, _, _ := strings.Cut(cmp.Or(entry.Why, entry.Evidence), "\n")
+		if entry.SupersededBy != "" {
+			reason = "superseded by " + entry.SupersededBy
+		}
+		list.Add(entry.Name(), when, cli.OrDash(revision), resultOf(entry), cli.Elapsed(entry.Began, entry.Over),
+			cli.OrDash(string(entry.Rollback)), cli.OrDash(describeChange(entry)+builtNote(entry.Rollout)), cli.OrDash(reason))
 	}
 	list.Write(a.Stdout)
-	writePreStart(a, rollouts, wide)
+	writePreStart(a, entries, wide)
+}
+
+// resultOf returns the outcome of an entry. Like `status`, it calls a successful rollout healthy.
+func resultOf(entry control.HistoryEntry) string {
+	switch {
+	case entry.Change == "":
+		return entry.Phase
+	case entry.ID != 0 && entry.Outcome == string(changelog.Succeeded):
+		return string(swarm.PhaseHealthy)
+	}
+	return entry.Outcome
+}
+
+// describeChange returns a text such as "commit by Ana: drop the cache (approved by ben)".
+func describeChange(entry control.HistoryEntry) string {
+	if entry.Change == "" {
+		return whose(entry.Rollout)
+	}
+	text := entry.Kind
+	if entry.By != "" {
+		text += " by " + entry.By
+	}
+	if entry.Summary != "" {
+		text += ": " + entry.Summary
+	}
+	if entry.Kind == string(changelog.Rollback) && entry.Subject != "" { // tells the rollouts of one commit apart
+		text += " (" + entry.Subject + ")"
+	}
+	if entry.ApprovedBy != "" {
+		text += " (approved by " + entry.ApprovedBy + ")"
+	}
+	return text
 }
 
 // writePreStart prints the pre_start output of the newest rollout that has any, or of all of them.
-func writePreStart(a *cli.App, rollouts []status.Rollout, all bool) {
+func writePreStart(a *cli.App, rollouts []control.HistoryEntry, all bool) {
 	for _, rollout := range rollouts {
 		for _, run := range rollout.PreStart {
 			fmt.Fprintf(a.Stdout, "\n%s  %s on %s: %s\n", a.Paint.Bold(cli.ShortRevision(rollout.Revision)), run.Step, run.Hostname, run.Message)
@@ -75,14 +150,14 @@ func writePreStart(a *cli.App, rollouts []status.Rollout, all bool) {
 
 // comparedRollout is an entry of `history --diff`.
 type comparedRollout struct {
-	status.Rollout
+	control.HistoryEntry
 	Diff status.Diff `json:"diff"`
 }
 
-func showDiffs(ctx context.Context, a *cli.App, client *cli.Client, path string, rollouts []status.Rollout) error {
+func showDiffs(ctx context.Context, a *cli.App, client *cli.Client, path string, rollouts []control.HistoryEntry) error {
 	all := make([]comparedRollout, len(rollouts))
 	for i, rollout := range rollouts {
-		all[i].Rollout = rollout
+		all[i].HistoryEntry = rollout
 		if err := client.Get(ctx, fmt.Sprintf("%s/%d/diff", path, rollout.ID), nil, &all[i].Diff); err != nil {
 			return err
 		}
@@ -92,7 +167,10 @@ func showDiffs(ctx context.Context, a *cli.App, client *cli.Client, path string,
 			if i > 0 {
 				fmt.Fprintln(a.Stdout)
 			}
-			head := fmt.Sprintf("%s  %s  %s  %s", a.Paint.Bold(cli.ShortRevision(each.Revision)), a.Paint.State(each.Phase), cli.Ago(time.Now(), each.Began), whose(each.Rollout))
+			head := strings.Join([]string{
+				a.Paint.Bold(each.Name()), cli.ShortRevision(each.Revision), a.Paint.State(resultOf(each.HistoryEntry)),
+				cli.Ago(time.Now(), each.Began), describeChange(each.HistoryEntry),
+			}, "  ")
 			fmt.Fprintln(a.Stdout, strings.TrimSpace(head))
 			writeDiff(a, each.Diff)
 		}

@@ -9,12 +9,12 @@ import (
 func rollbackCommand(a *cli.App) *cobra.Command {
 	var wait cli.WaitFlags
 	cmd := &cobra.Command{
-		Use:   "rollback STACK [REVISION]",
+		Use:   "rollback STACK [ID|REVISION]",
 		Short: "Roll back a stack to an earlier revision, without a commit",
-		Long: "Roll back a stack to the previous healthy revision, or to a REVISION listed by `gitswarm stack history`. After\n" +
+		Long: "Roll back a stack to the previous healthy revision, or to an ID or REVISION from `gitswarm stack history`. After\n" +
 			"a rollback, gitswarm does not deploy the newer revision again until a commit changes the stack or you\n" +
 			"run `gitswarm retry`.",
-		Example: "  gitswarm rollback shop\n  gitswarm rollback shop b81e004 --wait",
+		Example: "  gitswarm rollback shop\n  gitswarm rollback shop c-42\n  gitswarm rollback shop b81e004 --wait",
 		Args:    cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			body := map[string]string{}

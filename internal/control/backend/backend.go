@@ -17,6 +17,7 @@ import (
 // View reads the cluster's state.
 type View interface {
 	changelog.Reader
+	changelog.Archive
 	Build(id string) (swarm.Build, bool)
 	Builds() []swarm.Build // newest first
 	ClusterImages() []swarm.ClusterImage
@@ -48,6 +49,7 @@ type Sources interface {
 type Rollouts interface {
 	Expedite(ctx context.Context, stack swarm.StackName, reason, by string) (swarm.Revision, error)
 	Promote(ctx context.Context, stack swarm.StackName, services []string, by string) ([]string, error)
+	RollbackToRollout(ctx context.Context, stack swarm.StackName, rollout uint64, by string) (swarm.Revision, error)
 	Rebuild(ctx context.Context, stack swarm.StackName, services []string, pull bool, by string) error
 	// BuildLog writes a build's output. With follow, it returns when the build has ended.
 	BuildLog(ctx context.Context, id string, follow bool, w io.Writer) error

@@ -4,6 +4,7 @@ package backend
 import (
 	"context"
 	"io"
+	"iter"
 	"net/http"
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
@@ -29,6 +30,9 @@ func (Unsupported) WentPast(context.Context, swarm.SourceID, func(swarm.Revision
 }
 
 func (Unsupported) Expedite(context.Context, swarm.StackName, string, string) (swarm.Revision, error) {
+	return "", ErrUnsupported
+}
+func (Unsupported) RollbackToRollout(context.Context, swarm.StackName, uint64, string) (swarm.Revision, error) {
 	return "", ErrUnsupported
 }
 func (Unsupported) Promote(context.Context, swarm.StackName, []string, string) ([]string, error) {
@@ -182,6 +186,11 @@ func (EmptyView) Change(changelog.ID) (changelog.Change, bool)   { return change
 func (EmptyView) OpenChanges(swarm.StackName) []changelog.Change { return nil }
 func (EmptyView) CommitResult(swarm.SourceID, string) (changelog.Change, bool) {
 	return changelog.Change{}, false
+}
+
+func (EmptyView) Segments() []*changelog.Segment { return nil }
+func (EmptyView) ChangesUnder(string) iter.Seq[*changelog.Change] {
+	return func(func(*changelog.Change) bool) {}
 }
 
 type noTargets struct{}

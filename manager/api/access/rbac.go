@@ -30,7 +30,7 @@ func RequirementsFor(operation string) (Requirements, bool) {
 		return Requirements{Role: swarm.UserAdmin, Socket: true}, true
 
 	case "status", "list-stacks", "get-stack", "history", "diff", "inspect", "list-services", "list-tasks",
-		"list-sources", "get-source", "events", "live":
+		"list-sources", "get-source", "get-change", "events", "live":
 		return Requirements{Role: swarm.UserViewer, Bound: true, Stale: true}, true
 	case "stack-resources":
 		return Requirements{Role: swarm.UserViewer, Bound: true, Stale: true}, true

@@ -1,0 +1,92 @@
+package history_test
+
+import (
+	"flag"
+	"fmt"
+	"runtime"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+var costs = flag.Bool("costs", false, "run the test that stores 100,000 changes")
+
+var requests = []struct{ name, path string }{
+	{"busy history", "/v1/stacks/busy/history"}, {"quiet history", "/v1/stacks/quiet/history"}, {"status", "/v1/status"},
+}
+
+// grow adds changes up to a total. The first five are those of a quiet stack. A busy stack has more than
+// half of the rest, and 45 other stacks share the remainder.
+func (c *cluster) grow(total int) {
+	for n := int(c.Store.View().LastChange()); n < total; n++ {
+		switch {
+		case n < 5:
+			c.refuse("quiet", 1)
+		case n%100 < 55:
+			c.refuse("busy", 1)
+		default:
+			c.refuse(swarm.StackName(fmt.Sprint("stack", n%100)), 1)
+		}
+		if n%5000 == 0 {
+			c.maintain()
+		}
+	}
+	c.maintain()
+}
+
+func TestCostDoesNotGrowWithStoredChanges(t *testing.T) {
+	if !*costs {
+		t.Skip("make test-costs runs this test")
+	}
+	c := newCluster(t)
+	measure := func(changes int) (allocated []uint64, heap int64) {
+		const runs = 20
+		c.grow(changes)
+		var before, after runtime.MemStats
+		for _, request := range requests {
+			c.get(request.path)
+			runtime.ReadMemStats(&before)
+			for range runs {
+				c.get(request.path)
+			}
+			runtime.ReadMemStats(&after)
+			allocated = append(allocated, (after.TotalAlloc-before.TotalAlloc)/runs)
+		}
+		runtime.GC()
+		runtime.GC() // empties the pools
+		runtime.ReadMemStats(&after)
+		return allocated, int64(after.HeapAlloc)
+	}
+	few, smallHeap := measure(100)
+	many, largeHeap := measure(100_000)
+	for i, request := range requests {
+		if t.Logf("%s: %d and %d bytes allocated", request.name, few[i], many[i]); many[i] > 2*few[i] {
+			t.Errorf("%s costs more than twice as much with 100,000 changes", request.name)
+		}
+	}
+	if t.Logf("the idle heap grew by %d bytes", largeHeap-smallHeap); largeHeap-smallHeap >= 10e6 {
+		t.Error("the idle heap grew by 10 MB or more")
+	}
+	c.get("/v1/changes/c-6") // nothing was deleted to meet the budget
+}
+
+func BenchmarkRequests(b *testing.B) {
+	c := newCluster(b)
+	for _, changes := range []int{100, 100_000} {
+		c.grow(changes)
+		for _, request := range requests {
+			b.Run(fmt.Sprint(request.name, "/", changes), func(b *testing.B) {
+				var times []time.Duration
+				for b.Loop() {
+					began := time.Now()
+					c.get(request.path)
+					times = append(times, time.Since(began))
+				}
+				slices.Sort(times)
+				b.ReportMetric(float64(times[len(times)/2]), "median-ns") // other processes distort the mean
+			})
+		}
+	}
+}

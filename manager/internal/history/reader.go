@@ -1,0 +1,100 @@
+package history
+
+import (
+	"bytes"
+	"cmp"
+	"compress/gzip"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/gitswarm/gitswarm/internal/changelog"
+	"github.com/gitswarm/gitswarm/internal/util/codec"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// Reader finds records in memory and in the archive. It caches nothing.
+type Reader struct {
+	State changelog.Archive
+	Blobs interface {
+		Get(context.Context, swarm.Digest) ([]byte, error)
+	}
+}
+
+// Change returns a change, or nil if it has expired or never existed.
+func (r Reader) Change(ctx context.Context, id changelog.ID) (*changelog.Change, error) {
+	if c, found := r.State.Change(id); found {
+		return &c, nil
+	}
+	for _, segment := range r.State.Segments() {
+		if segment.Audit || uint64(id) < segment.First || uint64(id) > segment.Last {
+			continue
+		}
+		changes, err := read[*changelog.Change](ctx, r, segment)
+		if err != nil {
+			return nil, err
+		}
+		if at := slices.IndexFunc(changes, func(c *changelog.Change) bool { return c.ID == id }); at >= 0 {
+			return changes[at], nil
+		}
+	}
+	return nil, nil
+}
+
+// keysOf returns the keys of the changes that a stack's history lists.
+func keysOf(stack swarm.StackRecord) []string {
+	return []string{changelog.KeyOf(stack), changelog.SourceKey(stack.Source)}
+}
+
+// changes returns the newest changes with one of the keys and an ID below before, newest first.
+func (r Reader) changes(ctx context.Context, keys []string, before changelog.ID, limit int) ([]*changelog.Change, error) {
+	var found []*changelog.Change
+	add := func(changes []*changelog.Change) {
+		found = append(found, slices.DeleteFunc(changes, func(c *changelog.Change) bool { return c.ID >= before })...)
+		slices.SortFunc(found, func(a, b *changelog.Change) int { return cmp.Compare(b.ID, a.ID) })
+		found = found[:min(len(found), limit)]
+	}
+	for _, key := range keys {
+		add(slices.Collect(r.State.ChangesUnder(key)))
+	}
+	unrelated := func(c *changelog.Change) bool {
+		return !slices.ContainsFunc(c.Keys(), func(key string) bool { return slices.Contains(keys, key) })
+	}
+	wanted := changelog.NewKeySet(keys)
+	for _, segment := range slices.Backward(r.State.Segments()) {
+		tooOld := len(found) == limit && segment.Last < uint64(found[limit-1].ID)
+		tooNew := segment.First >= uint64(before)
+		if segment.Audit || tooOld || tooNew || !segment.Keys.Overlaps(wanted) {
+			continue
+		}
+		changes, err := read[*changelog.Change](ctx, r, segment)
+		if err != nil {
+			return nil, err
+		}
+		add(slices.DeleteFunc(changes, unrelated))
+	}
+	return found, nil
+}
+
+func read[T any](ctx context.Context, r Reader, segment *changelog.Segment) (records []T, err error) {
+	data, err := r.Blobs.Get(ctx, segment.Blob)
+	if err == nil {
+		data, err = decompress(data)
+	}
+	if err == nil {
+		err = codec.Decode(data, &records)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read archived history: %w", err)
+	}
+	return records, nil
+}
+
+func decompress(data []byte) ([]byte, error) {
+	r, err := gzip.NewReader(bytes.NewReader(data))
+	if err != nil {
+		return nil, err
+	}
+	return io.ReadAll(r)
+}

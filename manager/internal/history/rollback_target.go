@@ -1,0 +1,37 @@
+package history
+
+import (
+	"slices"
+
+	"github.com/gitswarm/gitswarm/internal/changelog"
+	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// Target returns whether a stack can return to what a part deployed, and the ID of the retained rollout
+// that has this content. The ID is zero for the last healthy revision, which outlasts its rollout.
+//
+// The part's own content is never deployed: its blobs may be gone, and renames and rebuilt images rewrite
+// only the retained rollouts.
+func Target(stack swarm.StackRecord, part changelog.Part) (uint64, control.RollbackState) {
+	content, deployed := part.To.Content, part.State.Outcome == changelog.Succeeded
+	at := slices.IndexFunc(stack.History, func(e swarm.Ended) bool { return e.ID == part.Rollout })
+	if at >= 0 {
+		ended := stack.History[at]
+		interrupted := ended.Phase == swarm.PhaseSuperseded && !part.State.Outcome.Failure()
+		content, deployed = ended.To.Content, ended.Phase == swarm.PhaseHealthy || interrupted
+	} else {
+		at = slices.IndexFunc(stack.History, func(e swarm.Ended) bool { return e.To.Content == content })
+	}
+	switch {
+	case !deployed, content == "", part.Removes:
+		return 0, control.RollbackUndeployed
+	case content == stack.Accepted.Content:
+		return 0, control.RollbackCurrent
+	case at >= 0:
+		return stack.History[at].ID, control.RollbackAvailable
+	case content == stack.Healthy.Content:
+		return 0, control.RollbackAvailable
+	}
+	return 0, control.RollbackExpired
+}
