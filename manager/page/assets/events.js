@@ -57,7 +57,7 @@ export function EventsPage() {
     && event.text.toLowerCase().includes(filter.search.toLowerCase()));
   const select = (label, field, ...extra) => html`<${Select} label=${label} value=${filter[field]} onChange=${(value) => setFilter({ ...filter, [field]: value })}
     options=${[["", "all"], ...extra, ...[...new Set(events.map((event) => event[field]).filter(Boolean))].sort(byName)]} />`;
-  return html`<${ListPage} title="Events" intro="What happened in the cluster and who did what, newest first. The last 1,000 user actions and 1,000 other events are kept.">
+  return html`<${ListPage} title="Events" intro="What happened in the cluster and who did what, newest first. This page shows the last 2,000 events.">
     <div class="line tools">
       ${select("User", "by", [anyUser, "any user"])}${select("Kind", "kind")}${select("Stack", "stack")}
       <input type="search" placeholder="Search events" aria-label="Search events" onInput=${(event) => setFilter({ ...filter, search: event.target.value })} />

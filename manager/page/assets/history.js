@@ -1,4 +1,4 @@
-// A stack's rollout history and events.
+// A stack's history of changes, and events.
 import { html, ErrorMessage, useState, StatusBadge } from "./view.js";
 import { ago, formatDateTime, shortRevision } from "./time.js";
 import { useQuery } from "./answer.js";
@@ -8,34 +8,88 @@ import { Diff } from "./diff.js";
 import { Events } from "./events.js";
 import { attribution } from "./stacks.js";
 
+/**
+ * @typedef {object} HistoryEntry What one change did to one stack.
+ * @property {number} id The rollout, or 0 if the change started none.
+ * @property {string} stack
+ * @property {string} revision
+ * @property {string} phase
+ * @property {string} outcome
+ * @property {"available" | "current" | "expired" | "undeployed"} rollback
+ * @property {string} began
+ * @property {string} [over]
+ * @property {string} [change] Absent for a rollout that has no record.
+ * @property {string} [kind]
+ * @property {string} [by]
+ * @property {string} [summary]
+ * @property {string} [subject]
+ * @property {string} [why]
+ * @property {string} [evidence]
+ * @property {boolean} [removes]
+ * @property {string} [supersededBy]
+ * @property {string} [plan]
+ * @property {string} [approvedBy]
+ * @property {string[]} [risks]
+ * @property {{ task: string, step: string, hostname: string, message: string, output?: string, failed?: boolean }[]} [preStart]
+ */
+/** @typedef {{ name: string, source?: string }} Stack */
+
+const pageSize = 50; // the API's default
+
+/** @param {HistoryEntry} entry */
+const nameOf = (entry) => entry.change ?? `r-${entry.id}`;
+
+/** @param {HistoryEntry} entry */
+const describe = ({ kind, by, summary }) => `${kind}${by ? ` by ${by}` : ""}${summary ? `: ${summary}` : ""}`;
+
+/** @param {string} id */
+const changeLink = (id) => html`<a href="#/changes/${id}">${id}</a>`;
+
+/** @param {unknown} text */
+const note = (text) => html`<br /><span class="muted">${text}</span>`;
+
+/** @param {{ stack: Stack, changed: unknown }} props */
 export function History({ stack, changed }) {
-  const [rollouts, problem] = useQuery(`v1/stacks/${encodeURIComponent(stack.name)}/history`, {}, changed);
+  const [before, setBefore] = useState("");
+  const [entries, problem] = useQuery(`v1/stacks/${encodeURIComponent(stack.name)}/history`, { before }, changed);
+  const oldest = entries?.length === pageSize && entries.at(-1).change;
   return html`
-    <section aria-labelledby="rollouts"><h2 id="rollouts">Rollouts</h2>
+    <section aria-labelledby="history"><h2 id="history">History</h2>
       ${problem && html`<${ErrorMessage} problem=${problem} />`}
-      ${rollouts && html`<ol class="history">${rollouts.map((rollout) => html`<${Entry} key=${rollout.id} stack=${stack} rollout=${rollout} />`)}</ol>`}
-      ${rollouts?.length === 0 && html`<p class="muted">No rollouts yet.</p>`}
+      ${entries && html`<ol class="history">${entries.map((entry) => html`<${Entry} key=${nameOf(entry)} stack=${stack} entry=${entry} />`)}</ol>`}
+      ${entries?.length === 0 && html`<p class="muted">${before ? "No older changes." : "No changes yet."}</p>`}
+      ${before && html`<button onClick=${() => setBefore("")}>Show newest changes</button>`}
+      ${oldest && html`<button onClick=${() => setBefore(oldest)}>Show older changes</button>`}
     </section>
     <${Events} stack=${stack.name} />`;
 }
 
-function Entry({ stack, rollout }) {
+/** @param {{ stack: Stack, entry: HistoryEntry }} props */
+export function Entry({ stack, entry }) {
   const [open, setOpen] = useState(false);
-  const revision = shortRevision(rollout.revision), at = rollout.over ?? rollout.began;
-  const canRollBack = rollout.phase === "healthy" && rollout.revision !== stack.running;
-  const reason = rollout.why ?? rollout.evidence;
+  const revision = shortRevision(entry.revision), at = entry.over ?? entry.began;
+  const reason = entry.why ?? entry.evidence;
   return html`<li>
-    <${StatusBadge} word=${rollout.phase} />
-    <div><${Commit} stack=${stack} revision=${rollout.revision} /> ${attribution(rollout)} <${PullRequest} stack=${stack} subject=${rollout.subject} />${reason && html`<br /><span class="muted">${reason}</span>`}</div>
-    <div class="help">
-      ${canRollBack && html`<${ActionButton} command="gitswarm rollback ${stack.name} ${rollout.revision.split(":")[1].slice(0, 7)}" name="Roll back to this" />`}
-      <button class="plain" aria-expanded=${open} aria-label="View changes in ${revision}" onClick=${() => setOpen(!open)}>View changes</button>
+    <${StatusBadge} word=${entry.change ? entry.outcome : entry.phase} />
+    <div>
+      ${entry.change ? changeLink(entry.change) : nameOf(entry)} <${Commit} stack=${stack} revision=${entry.revision} />
+      ${" "}${entry.change ? describe(entry) : attribution(entry)} <${PullRequest} stack=${stack} subject=${entry.subject} />
+      ${entry.removes && note("Removes the stack.")}
+      ${reason && note(reason)}
+      ${entry.supersededBy && note(html`Superseded by ${changeLink(entry.supersededBy)}.`)}
+      ${entry.approvedBy && [`Plan ${entry.plan} was approved by ${entry.approvedBy}.`, ...entry.risks ?? []].map(note)}
     </div>
-    <time class="muted" datetime=${at} title=${formatDateTime(at)}>${ago(rollout.over) || "now"}</time>
-    ${rollout.preStart?.map((run) => html`<details class="diff" key=${run.task} open=${run.failed}>
+    <div class="help">
+      ${entry.rollback === "available" && html`<${ActionButton} command="gitswarm rollback ${stack.name} ${nameOf(entry)}" name="Roll back to this" />`}
+      ${entry.rollback === "current" && html`<span class="muted">Current version</span>`}
+      ${entry.rollback === "expired" ? html`<span class="muted">Too old to roll back to</span>` : entry.id > 0 && html`
+        <button class="plain" aria-expanded=${open} aria-label="View changes in ${revision}" onClick=${() => setOpen(!open)}>View changes</button>`}
+    </div>
+    <time class="muted" datetime=${at} title=${formatDateTime(at)}>${ago(entry.over) || "now"}</time>
+    ${entry.preStart?.map((run) => html`<details class="diff" key=${run.task} open=${run.failed}>
       <summary class=${run.failed ? "bad" : "muted"}>${run.step} on ${run.hostname}: ${run.message}</summary>
       <pre class="lines" tabindex="0">${run.output ?? "No output."}</pre>
     </details>`)}
-    ${open && html`<div class="diff"><${Diff} stack=${stack.name} rollout=${rollout} /></div>`}
+    ${open && html`<div class="diff"><${Diff} stack=${stack.name} rollout=${entry} /></div>`}
   </li>`;
 }

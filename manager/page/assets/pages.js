@@ -1,4 +1,4 @@
-// The registry of pages and stack tabs. Each module is loaded on first use, after its stylesheet (style).
+// Pages and stack tabs. Each is loaded on first use, after its style.
 const style = "list-page.css";
 
 // A page with a link appears in the navigation, under its group. The groups that path captures are passed
@@ -6,6 +6,7 @@ const style = "list-page.css";
 export const pages = [
   { path: /^$/, at: "", link: "Stacks", group: "Deploy", load: () => import("./overview.js"), component: "Overview" },
   { path: /^stacks\/([^/]+)(?:\/(\w+))?(?:\/(.+))?$/, parent: "Stacks", load: () => import("./stack.js"), component: "Stack" },
+  { path: /^changes\/([^/]+)$/, parent: "Stacks", load: () => import("./change.js"), component: "ChangePage", style },
   { path: /^previews$/, at: "previews", link: "Previews", group: "Deploy", load: () => import("./previews.js"), component: "Previews" },
   { path: /^plan(?:\/(.+))?$/, at: "plan", link: "Plan", group: "Deploy", load: () => import("./plan.js"), component: "Plan" },
   { path: /^builds(?:\/(.+))?$/, at: "builds", link: "Builds", group: "Deploy", load: () => import("./builds.js"), component: "BuildsPage", style },
