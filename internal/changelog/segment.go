@@ -23,6 +23,7 @@ type Archive interface {
 	Change(ID) (Change, bool)
 	ChangesUnder(key string) iter.Seq[*Change]
 	Segments() []*Segment
+	ArchivedKeys() KeySet
 }
 
 // Segment describes a blob of archived changes or audit events. It is all that remains of them in memory.
@@ -50,6 +51,16 @@ func NewKeySet(keys []string) (set KeySet) {
 	}
 	slices.Sort(set)
 	return slices.Compact(set)
+}
+
+// Union returns the keys of both sets. It may reuse the memory of s.
+func (s KeySet) Union(other KeySet) KeySet {
+	for _, hash := range other {
+		if at, found := slices.BinarySearch(s, hash); !found {
+			s = slices.Insert(s, at, hash)
+		}
+	}
+	return s
 }
 
 // Overlaps reports whether the sets may have a key in common.

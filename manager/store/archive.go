@@ -17,8 +17,19 @@ const (
 	openKey      = "*"       // in byHistory
 )
 
-// archive lists the segments in the order in which they were written.
-type archive struct{ segments []*changelog.Segment }
+// archive is the index of the segments.
+type archive struct {
+	segments []*changelog.Segment // in the order in which they were written
+	keys     changelog.KeySet     // of all archived changes
+}
+
+// with adds a segment to an archive that no view has seen yet.
+func (a archive) with(segment *changelog.Segment) archive {
+	if a.segments = append(a.segments, segment); !segment.Audit {
+		a.keys = a.keys.Union(segment.Keys)
+	}
+	return a
+}
 
 func addArchiveTables(s *memdb.DBSchema) {
 	table(s, tableArchive, key[archive]{func(*archive) string { return tableArchive }})
@@ -61,14 +72,17 @@ func (v *View) ChangesUnder(key string) iter.Seq[*changelog.Change] {
 }
 
 // Segments returns the index of archived changes and audit events, in the order in which they were archived.
-func (v *View) Segments() []*changelog.Segment { return segmentsIn(v.txn) }
+func (v *View) Segments() []*changelog.Segment { return archiveIn(v.txn).segments }
 
 // AuditEvents returns the audit events in memory, oldest first.
 func (v *View) AuditEvents() []swarm.Event { return v.eventsIn(tableAudit, 0, 0) }
 
-func segmentsIn(txn *memdb.Txn) []*changelog.Segment {
+// ArchivedKeys returns the keys of all archived changes.
+func (v *View) ArchivedKeys() changelog.KeySet { return archiveIn(v.txn).keys }
+
+func archiveIn(txn *memdb.Txn) archive {
 	stored, _ := get[archive](txn, tableArchive, tableArchive)
-	return stored.segments
+	return stored
 }
 
 // archive refuses records that have already left memory, so that none is archived twice.
@@ -90,15 +104,19 @@ func (ch *change) archive(a changelog.Archival) error {
 	for _, stored := range events {
 		remove(ch.txn, tableAudit, stored)
 	}
-	dropped := func(s *changelog.Segment) bool { return slices.Contains(a.Drop, s.Blob) }
-	segments := slices.DeleteFunc(slices.Clone(segmentsIn(ch.txn)), dropped)
+	var next archive
+	for _, segment := range archiveIn(ch.txn).segments {
+		if !slices.Contains(a.Drop, segment.Blob) {
+			next = next.with(segment)
+		}
+	}
 	if a.Into != nil {
 		if a.Into.Audit && (len(events) == 0 || events[0].Event.Index != a.Into.First) {
 			return fmt.Errorf("archive audit events: %w", ErrStale)
 		}
-		segments = append(segments, a.Into)
+		next = next.with(a.Into)
 	}
-	put(ch.txn, tableArchive, archive{segments})
+	put(ch.txn, tableArchive, next)
 	return nil
 }
 

@@ -109,7 +109,7 @@ func writeState(to io.Writer, txn *memdb.Txn) error {
 	writeTable(w, txn, tableBackupTargets, func(v *swarm.BackupTarget) row { return row{BackupTarget: v} })
 	writeTable(w, txn, tableStateBackups, func(v *swarm.StateBackup) row { return row{StateBackup: v} })
 	writeTable(w, txn, tableChanges, func(v *changelog.Change) row { return row{Change: v} })
-	for _, segment := range segmentsIn(txn) {
+	for _, segment := range archiveIn(txn).segments {
 		w.row(row{Segment: segment})
 	}
 	for keyspace := range each[kv.Keyspace](txn, tableKeyspaces, byID) {
@@ -359,7 +359,7 @@ func (r row) put(txn *memdb.Txn, tasks *tasks) error {
 	case r.Change != nil:
 		return insertChange(txn, *r.Change)
 	case r.Segment != nil:
-		return txn.Insert(tableArchive, &archive{append(segmentsIn(txn), r.Segment)})
+		return txn.Insert(tableArchive, new(archiveIn(txn).with(r.Segment)))
 	case r.KV != nil:
 		return loadKV(txn, *r.KV)
 	}

@@ -189,6 +189,7 @@ func (EmptyView) CommitResult(swarm.SourceID, string) (changelog.Change, bool) {
 }
 
 func (EmptyView) Segments() []*changelog.Segment { return nil }
+func (EmptyView) ArchivedKeys() changelog.KeySet { return nil }
 func (EmptyView) ChangesUnder(string) iter.Seq[*changelog.Change] {
 	return func(func(*changelog.Change) bool) {}
 }

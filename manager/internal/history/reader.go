@@ -62,6 +62,9 @@ func (r Reader) changes(ctx context.Context, keys []string, before changelog.ID,
 		return !slices.ContainsFunc(c.Keys(), func(key string) bool { return slices.Contains(keys, key) })
 	}
 	wanted := changelog.NewKeySet(keys)
+	if !r.State.ArchivedKeys().Overlaps(wanted) {
+		return found, nil
+	}
 	for _, segment := range slices.Backward(r.State.Segments()) {
 		tooOld := len(found) == limit && segment.Last < uint64(found[limit-1].ID)
 		tooNew := segment.First >= uint64(before)
