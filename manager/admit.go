@@ -136,6 +136,9 @@ func (r *renderer) write(ctx context.Context, p *proposal, command store.Command
 	if err := r.addScaleEnds(ctx, command); err != nil {
 		return err
 	}
+	if err := r.joinStacks(ctx, view, command.AcceptStacks); err != nil {
+		return err
+	}
 	_, err := r.store.Propose(ctx, r.store.Recorded(command))
 	return err
 }

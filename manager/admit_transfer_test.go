@@ -37,6 +37,9 @@ func (s *site) pushApproved(files map[string]string) {
 	s.synced()
 	plan := ""
 	for _, record := range s.config.Store.View().Stacks() {
+		if record.Held() { // until the other stacks are prepared
+			continue
+		}
 		if p := record.Problem; p != nil && (p.Kind != swarm.ProblemApproval || strings.Contains(p.Text, "without its data") || strings.Contains(p.Text, "empty")) {
 			s.Fatalf("stack %s: %s", record.Name, p.Text)
 		} else if p != nil {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/controller"
+	"github.com/gitswarm/gitswarm/manager/internal/joint"
 	"github.com/gitswarm/gitswarm/manager/internal/logsearch"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/internal/traffic"
@@ -117,7 +118,7 @@ func (a *advancer) addObstacles(ctx context.Context, view *store.View, stack *re
 	if stack.Accepted == nil {
 		return nil
 	}
-	if err := a.noteRevoked(ctx, view, stack); err != nil || !placement.RolloutPending(record) {
+	if err := a.noteRevoked(ctx, view, stack); err != nil || !mayBegin(record) {
 		return err
 	}
 	reasons, err := a.formerWriters(ctx, view, *stack)
@@ -134,6 +135,13 @@ func (a *advancer) addObstacles(ctx context.Context, view *store.View, stack *re
 		stack.Obstacles, stack.Barred = append(stack.Obstacles, f.Text), true
 	}
 	return err
+}
+
+// mayBegin reports whether a stack's next step may begin to roll out its accepted revision, or retry it.
+func mayBegin(record swarm.StackRecord) bool {
+	failed := record.Rollout.Phase == swarm.PhaseFailed || record.Rollout.Phase == swarm.PhaseRolledBack
+	quarantined := slices.ContainsFunc(record.Quarantine, func(q swarm.Quarantined) bool { return q.Content == record.Accepted.Content })
+	return placement.RolloutPending(record) || failed && !quarantined
 }
 
 // noteRevoked fills in View.Revoked, if a canary may start the stopped replicas of the healthy revision.
@@ -164,11 +172,15 @@ func (a *advancer) noteRevoked(ctx context.Context, view *store.View, stack *rec
 func (a *advancer) assignResources(ctx context.Context, view *store.View, stackView reconciler.View, decision swarm.Decision) (store.Decide, error) {
 	decide := store.Decide{Decision: decision, Volumes: a.placer.AdoptSlots(view, stackView)}
 	if stackView.Record.Leaves() {
+		keepJointRecord(view, &decide)
 		return decide, nil
 	}
 	decide.EndScale = endedScales(stackView, decision)
 	if err := a.storePartialRollback(ctx, &decide); err != nil {
 		return decide, err
+	}
+	if joint.IsWithdrawn(stackView.Record) { // the giver needs the ports and networks of the failed revision back
+		stackView.Accepted = stackView.Healthy
 	}
 	a.placer.Assign(view, stackView, &decide)
 	a.noteServiceRenames(ctx, stackView, &decide)

@@ -27,6 +27,9 @@ func (s *clusterState) formerWriters(ctx context.Context, view *store.View, stac
 		return slices.ContainsFunc(w.Spec.Mounts, func(m swarm.Mount) bool { return len(view.CopiesOf(swarm.VolumeID(m.WrittenData(w.Stack)))) > 0 })
 	})
 	for record := range view.EachStack() {
+		if record.Leaves() && record.Joint.MayReturn() && len(view.Tasks(record.Name)) == 0 {
+			continue // only its record is left, and it returns only after its receivers have stopped
+		}
 		if reused && record.Name != stack.Record.Name {
 			rivals, err := s.stayingRivals(ctx, view, *record, added)
 			if err != nil {

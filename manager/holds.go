@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,13 +13,15 @@ import (
 	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/internal/util/prose"
 	"github.com/gitswarm/gitswarm/manager/internal/holds"
+	"github.com/gitswarm/gitswarm/manager/internal/joint"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// A commit that falls under deployment windows or after: stays the stack's Head until it is
-// released here. Restarts, scaling, secret rotation and rollbacks work from the accepted revision,
+// A commit that falls under deployment windows or after:, or that waits for the other stacks of
+// its change, stays the stack's Head until it is released here.
+// Restarts, scaling, secret rotation and rollbacks work from the accepted revision,
 // so they are never held and cannot deploy a held commit.
 
 // holdCheckInterval is how often held commits are compared with the clock. Unlike a timer for the
@@ -28,11 +31,18 @@ const holdCheckInterval = time.Second
 // holdsController accepts held commits once their rules allow it. Any change may release any of them.
 func (r *renderer) holdsController() controller.Controller {
 	held := make(map[swarm.StackName]bool)
+	together := &joints{renderer: r, stacks: make(map[swarm.StackName]uint64)}
 	reconcile := func(ctx context.Context, request controller.Request) (requeueAt time.Time, _ error) {
-		for _, name := range changedStacks(r.store.View(), request.Changes) {
+		changed := changedStacks(r.store.View(), request.Changes)
+		for _, name := range changed {
 			held[name] = true
 		}
-		if r.checkHeld(ctx, held); len(held) > 0 {
+		opens := make(windowCache)
+		verdicts, err := together.reconcile(ctx, changed, opens)
+		if !errors.Is(err, store.ErrStale) {
+			controller.Report(ctx, "changes across stacks", err)
+		}
+		if r.checkHeld(ctx, held, opens, verdicts); len(held) > 0 || err != nil {
 			requeueAt = r.store.Now().Add(holdCheckInterval)
 		}
 		return requeueAt, nil
@@ -40,9 +50,18 @@ func (r *renderer) holdsController() controller.Controller {
 	return controller.Controller{Name: "holds", Store: r.store, Reconcile: reconcile}
 }
 
+// windowCache has the results of holds.NextWindow during one pass.
+type windowCache map[*swarm.DeployRules]time.Time
+
+func (c windowCache) next(rules *swarm.DeployRules, now time.Time) time.Time {
+	if _, known := c[rules]; !known {
+		c[rules] = holds.NextWindow(rules, now)
+	}
+	return c[rules]
+}
+
 // checkHeld updates the given stacks and forgets those that are not held.
-func (r *renderer) checkHeld(ctx context.Context, held map[swarm.StackName]bool) {
-	opens := make(map[*swarm.DeployRules]time.Time)
+func (r *renderer) checkHeld(ctx context.Context, held map[swarm.StackName]bool, opens windowCache, verdicts map[stackVersion]*joint.Verdict) {
 	for _, name := range slices.Sorted(maps.Keys(held)) {
 		view := r.store.View()
 		record, _ := view.Stack(name)
@@ -57,20 +76,34 @@ func (r *renderer) checkHeld(ctx context.Context, held map[swarm.StackName]bool)
 		if controller.BackingOff(ctx, string(name)) || ctx.Err() != nil { // recording a failure is itself a change
 			continue
 		}
-		rules := source.Status.Rules
-		if _, known := opens[rules]; !known {
-			opens[rules] = holds.NextWindow(rules, r.now())
+		verdict := verdicts[stackVersion{name, record.Version}]
+		if verdict == nil && record.Joint.Waits { // the next pass has one
+			continue
 		}
-		problem := holds.Environment{Rules: rules, Opens: opens[rules], Stack: view.Stack}.Check(name)
+		rules := source.Status.Rules
+		environment := holds.Environment{Rules: rules, Opens: opens.next(rules, r.now()), Stack: view.Stack}
+		problem := holdOf(record, environment, cmp.Or(verdict, &joint.Verdict{}))
 		if err := r.updateHold(ctx, record, problem); !errors.Is(err, store.ErrStale) { // its change brings it back
 			controller.Report(ctx, string(name), err)
 		}
 	}
 }
 
+// holdOf returns why a held commit must go on waiting, or nil.
+func holdOf(record swarm.StackRecord, environment holds.Environment, verdict *joint.Verdict) *swarm.Problem {
+	expedited := record.Gate != nil && record.Gate.Expedited
+	if expedited || verdict.Hold != nil && verdict.Hold.Hold.Failed {
+		return verdict.Hold
+	}
+	if verdict.SkipsOrder {
+		environment.Rules = nil
+	}
+	return cmp.Or(environment.Check(record.Name), verdict.Hold)
+}
+
 // updateHold records why a commit is held, or releases it if problem is nil.
 func (r *renderer) updateHold(ctx context.Context, record swarm.StackRecord, problem *swarm.Problem) (err error) {
-	if problem == nil || record.Gate != nil && record.Gate.Expedited {
+	if problem == nil {
 		err = r.release(ctx, record)
 		if err == nil || errors.Is(err, store.ErrStale) || errors.Is(err, store.ErrNotLeader) {
 			return err

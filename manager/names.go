@@ -41,7 +41,13 @@ func (r *renderer) contentsWith(ctx context.Context, candidates []*candidate) co
 			if err != nil {
 				return nil, err
 			}
-			all = append(all, claims.Claimant{Next: stack, Now: stack})
+			claimant := claims.Claimant{Next: stack, Now: stack}
+			if record.Held() && record.Joint.Waits { // it may be waiting for the stack that takes over its names
+				if claimant.Next, err = r.content(ctx, record.Head.Content); err != nil {
+					return nil, err
+				}
+			}
+			all = append(all, claimant)
 		}
 		return all, nil
 	})

@@ -228,12 +228,14 @@ func (c *candidate) keepNeededNetworks(needed neededNetworks) error {
 			text := fmt.Sprintf("stack %s cannot be renamed: %s, or keep the name", was, why)
 			file, line := c.loaded.KeyPlace(rule)
 			c.refuse(swarm.ProblemWaiting, text, swarm.Finding{Rule: rule, Class: swarm.Refused, File: file, Line: line, Text: text})
+			c.problem.InUse = true
 		}
 		return err
 	}
 	why, err := needed.blockReason(c.found.Name, c.stack)
 	if why != "" {
 		c.refuse(swarm.ProblemWaiting, why)
+		c.problem.InUse = true
 	}
 	return err
 }

@@ -36,6 +36,8 @@ type Hold struct {
 	Opens   time.Time `cbor:"1,keyasint,omitzero"`  // start of the next window; zero while one is open
 	After   StackName `cbor:"2,keyasint,omitempty"` // the stack that must be deployed first
 	Blocked bool      `cbor:"3,keyasint,omitempty"` // that stack needs a commit or an operator
+
+	Failed bool `cbor:"387,keyasint,omitempty" json:",omitempty"` // that stack is part of the same change, and has failed
 }
 
 // Held reports whether the stack's newest commit waits for a deployment window or another stack.

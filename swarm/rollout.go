@@ -39,6 +39,8 @@ type StackRecord struct {
 	// with the revision that it was set on, and ends when such a definition is in Healthy.
 	ScaleEnds map[string]ServiceVersion `cbor:"375,keyasint,omitempty" json:",omitempty"`
 
+	Joint Joint `cbor:"387,keyasint,omitzero" json:",omitzero"` // zero unless it changes together with other stacks
+
 	Stop StackStop `cbor:"270,keyasint,omitzero"`
 
 	VariablesPending bool `cbor:"255,keyasint,omitempty"` // the stored variables have changed since Head was rendered
@@ -94,6 +96,8 @@ type Problem struct {
 	Plan   string      `cbor:"5,keyasint,omitempty"`  // what `approve` takes, for ProblemApproval
 
 	Risks []Risk `cbor:"360,keyasint,omitempty" json:",omitempty"` // for ProblemApproval
+
+	InUse bool `cbor:"-" json:"-"` // the commit removes a network that other stacks use; not stored
 
 	Builds []string `cbor:"215,keyasint,omitempty"` // IDs, for ProblemBuilding and ProblemBuildFailed
 

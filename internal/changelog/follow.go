@@ -30,7 +30,7 @@ func Follow(kind Kind, part Part, stack Stack) Part {
 	if stack.Name != "" {
 		part.Key = KeyOf(stack.StackRecord)
 	}
-	state := part.follow(kind, stack)
+	state := part.followJoint(kind, stack, part.follow(kind, stack))
 	proceeds := state.Outcome == Pending || state.Outcome == Running
 	scalesAnyway := kind == Scale && !stack.IsStopped()
 	if proceeds && stack.Frozen() && !stack.Leaves() && !scalesAnyway {
@@ -207,6 +207,9 @@ func (p *Part) blockedBy(stack Stack) State {
 	case swarm.ProblemApplied:
 		return State{Waiting, Suspended, problem.Text}
 	case swarm.ProblemHeld:
+		if problem.Hold.Failed {
+			return State{Outcome: Failed, Reason: problem.Text}
+		}
 		expedited := stack.Gate != nil && stack.Gate.Expedited
 		if expedited || problem.Hold.Opens.IsZero() && !problem.Hold.Blocked {
 			return State{Pending, Held, problem.Text}

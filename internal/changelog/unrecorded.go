@@ -34,7 +34,7 @@ func Unrecorded(before, after swarm.StackRecord, open []Part) (Kind, *Part) {
 			}
 			return Retry, part
 		}
-	case isUnderWay(after.Problem) && !isUnderWay(before.Problem), before.Problem != nil && after.Problem == nil:
+	case isUnderWay(after.Problem) && !isUnderWay(before.Problem), before.Problem != nil && after.Problem == nil, resumes(before, after):
 		if !covered(func(p Part) bool { return len(p.Services) == 0 && p.To.Revision == after.Head.Revision }) {
 			part.Removes = after.Head.Content == ""
 			return kindOf(before, after, after.Head), part
@@ -46,7 +46,7 @@ func Unrecorded(before, after swarm.StackRecord, open []Part) (Kind, *Part) {
 // isUnderWay reports whether a revision with this problem, which may be nil, is expected to be deployed.
 func isUnderWay(problem *swarm.Problem) bool {
 	kinds := []swarm.ProblemKind{swarm.ProblemApproval, swarm.ProblemBuilding, swarm.ProblemHeld}
-	return problem != nil && slices.Contains(kinds, problem.Kind)
+	return problem != nil && slices.Contains(kinds, problem.Kind) && !problem.Hold.Failed
 }
 
 func kindOf(before, after swarm.StackRecord, to swarm.Rendered) Kind {

@@ -68,8 +68,11 @@ type planTrial struct {
 
 // tryPlan simulates scheduling the tasks that a plan would start. A replica that lacks the capacity
 // for a start-first update falls back to stop-first, see scheduler.Placement.NoRoom.
-func (p *Placer) tryPlan(view *store.View, stackView reconciler.View, plan swarm.Plan) (planTrial, []scheduler.Placement) {
+func (p *Placer) tryPlan(view *store.View, stackView reconciler.View, plan swarm.Plan, gone ...swarm.TaskID) (planTrial, []scheduler.Placement) {
 	t := p.wantedSteps(view, stackView, plan)
+	for _, task := range gone {
+		t.stopped[task] = true
+	}
 	placements, _ := p.occupancy.placeOver(t.wanted, t.stopped)
 	unplaced := func(placement scheduler.Placement) bool { return placement.Node == "" }
 	if len(t.overlapping) == 0 || !slices.ContainsFunc(placements, unplaced) || !p.store.Speaks(store.NoRoomLevel) {

@@ -108,7 +108,9 @@ func (p *Placer) missingNetworks(all pendingNetworks, stackView reconciler.View)
 		id := all.resolve(stackView.Record.Name, network.Name)
 		_, exists := all.get(id)
 		stack, own, owned := strings.Cut(string(id), "/")
-		if owner, _ := all.view.Stack(swarm.StackName(stack)); network.External && owned && owner.Removing {
+		owner, _ := all.view.Stack(swarm.StackName(stack))
+		leaves := owner.Removing || owner.Held() && owner.Head.Content == ""
+		if network.External && owned && leaves {
 			found = append(found, fmt.Sprintf("join network %s: its stack %s is being removed. Use another network", id.Flat(), stack))
 			continue
 		}

@@ -43,7 +43,7 @@ func holdProblem(r swarm.StackRecord) Problem {
 // holdOutcome ends a wait unless the commit is only waiting for another stack to finish.
 func holdOutcome(r swarm.StackRecord) (Outcome, bool) {
 	text := fmt.Sprintf("%s: %s is held: %s", r.Name, r.Head.Revision.Short(), r.Problem.Text)
-	if hold := r.Problem.Hold; expedited(r) || hold.Opens.IsZero() && !hold.Blocked {
+	if hold := r.Problem.Hold; expedited(r) && !hold.Failed || hold.Opens.IsZero() && !hold.Blocked {
 		return Outcome{Text: text}, false
 	}
 	return Outcome{CodeHeld, string(swarm.ProblemHeld), text}, true

@@ -79,6 +79,8 @@ func (ch *change) command(c Command) error {
 		return ch.acceptStacks(*c.AcceptStacks)
 	case c.SettleChange != nil:
 		return ch.settleChange(*c.SettleChange)
+	case c.UpdateJoints != nil:
+		return ch.updateJoints(c.UpdateJoints.Stacks)
 	case c.UpdateBuilds != nil:
 		return ch.updateBuilds(*c.UpdateBuilds)
 	case c.Decide != nil:

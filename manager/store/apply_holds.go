@@ -22,7 +22,7 @@ func (ch *change) gateFor(id swarm.SourceID, record swarm.StackRecord, s AcceptS
 	case s.Head.Revision == record.Accepted.Revision, s.Removed && record.Accepted.Content == "":
 		return nil
 	}
-	if source, _ := get[swarm.Source](ch.txn, tableSources, string(id)); !source.Status.Rules.Restrict(s.Name) {
+	if source, _ := get[swarm.Source](ch.txn, tableSources, string(id)); !source.Status.Rules.Restrict(s.Name) && !s.Joint.Waits {
 		return nil
 	}
 	return &swarm.Gate{Revision: s.Head.Revision}

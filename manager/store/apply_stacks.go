@@ -63,6 +63,7 @@ func (ch *change) acceptStack(source swarm.SourceID, s AcceptStack, automaticDri
 	}
 
 	record.Warnings, record.Gate = s.Warnings, gate
+	join(&record, s)
 	record.Inputs, record.Reread = s.Inputs, nil
 	if s.Transfer != nil || s.Head.Revision != record.Head.Revision || s.Head.Content == "" { // it outlasts holds and builds
 		record.Transfer = s.Transfer

@@ -132,6 +132,10 @@ func (ch *change) takeOver(record *swarm.StackRecord, t swarm.Transfer) {
 	}
 	former.Source, former.Path, former.Warnings, former.Inputs = record.Source, record.Path, record.Warnings, record.Inputs
 	former.Gate, former.Applied, former.Transfer = record.Gate, record.Applied, nil
+	former.Joint = swarm.Joint{ // it cannot return to a revision of its former name
+		Commits:   slices.Concat(former.Joint.Commits, record.Joint.Commits),
+		Withdrawn: former.Joint.Withdrawn,
+	}
 	if former.LogKey == "" && record.LogKey != "" { // its logs are stored under its name
 		former.LogKey = string(t.From)
 	}

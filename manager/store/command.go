@@ -19,6 +19,8 @@ type Command struct {
 	// Change accompanies a command that is recorded as a change; see Store.Recorded.
 	Change *changelog.Request `cbor:"360,keyasint,omitempty"`
 
+	UpdateJoints *UpdateJoints `cbor:"387,keyasint,omitempty"` // the leader
+
 	SettleChange *changelog.Settlement `cbor:"361,keyasint,omitempty"` // the leader
 
 	PutSource    *swarm.Source      `cbor:"10,keyasint,omitempty"` // operator
@@ -137,6 +139,8 @@ type AcceptStack struct {
 
 	Released bool `cbor:"240,keyasint,omitempty"` // Head has passed its gate
 	Retry    bool `cbor:"375,keyasint,omitempty"` // Head leaves the quarantine
+
+	Joint swarm.Joint `cbor:"387,keyasint,omitzero"` // of Head; zero leaves the record's as it is
 
 	KeepsSpread bool `cbor:"130,keyasint,omitempty"` // sets StackRecord.KeepsSpread if Head is a new revision
 

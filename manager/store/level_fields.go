@@ -355,6 +355,11 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[meta]("Changes"):         swarm.ChangeLevel,
 		fieldOf[row]("Change"):           swarm.ChangeLevel,
 
+		fieldOf[Command]("UpdateJoints"):    swarm.ChangeLevel,
+		fieldOf[AcceptStack]("Joint"):       swarm.ChangeLevel,
+		fieldOf[swarm.StackRecord]("Joint"): swarm.ChangeLevel,
+		fieldOf[swarm.Hold]("Failed"):       swarm.ChangeLevel,
+
 		// These are only in snapshots.
 		fieldOf[meta]("Audits"):                        swarm.VariablesLevel,
 		fieldOf[row]("Registry"):                       8,

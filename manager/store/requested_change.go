@@ -18,6 +18,8 @@ func (ch *change) requestedChange(before *View, c Command) changelog.Change {
 	case c.Change == nil:
 	case c.SawSource != nil:
 		return refusedCommit(*c.SawSource, *c.Change)
+	case c.UpdateJoints != nil:
+		return ch.returnChange(c.UpdateJoints.Stacks)
 	case c.PutVariables != nil:
 		return ch.variablesChange(*c.PutVariables)
 	case c.Operate != nil:

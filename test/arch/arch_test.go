@@ -17,7 +17,7 @@ const module = "github.com/gitswarm/gitswarm/"
 
 // deciding lists the packages that only decide: values and `now` in, values
 // out, so that every decision can be replayed from a test file.
-var deciding = []string{"internal/changelog", "internal/control/outageplan", "internal/floatingip/election", "internal/migrate/translate", "internal/quorum", "internal/removal", "internal/util/prose", "internal/util/shorten", "internal/singlewriter", "internal/site/recovery", "internal/spread", "internal/volumeslots", "policy", "reconciler", "manager/allocator", "manager/claims", "manager/internal/imageupdate/versions", "manager/internal/outage", "manager/internal/guard", "manager/internal/manual", "manager/internal/ownership", "manager/news", "manager/previews", "manager/reviews", "manager/runs", "manager/scheduler", "manager/status", "nodeagent/converge"}
+var deciding = []string{"internal/changelog", "internal/control/outageplan", "internal/floatingip/election", "internal/migrate/translate", "internal/quorum", "internal/removal", "internal/util/prose", "internal/util/shorten", "internal/singlewriter", "internal/site/recovery", "internal/spread", "internal/volumeslots", "policy", "reconciler", "manager/allocator", "manager/claims", "manager/internal/imageupdate/versions", "manager/internal/outage", "manager/internal/guard", "manager/internal/joint", "manager/internal/manual", "manager/internal/ownership", "manager/news", "manager/previews", "manager/reviews", "manager/runs", "manager/scheduler", "manager/status", "nodeagent/converge"}
 
 // worldly lists what a deciding package may not reach for.
 var worldly = []string{"os", "net", "net/http", "os/exec", "log", "log/slog", "sync", "sync/atomic", "math/rand", "math/rand/v2", "crypto/rand", "context"}

@@ -78,6 +78,8 @@ func pending(r swarm.StackRecord) (state string, blocked bool) {
 		return "is stopped", true
 	case r.Suspended != "":
 		return "is suspended", true
+	case r.Held() && r.Problem.Hold.Failed, r.Joint.StalledBy != "":
+		return "waits for a stack that has failed", true
 	case r.Problem != nil:
 		return notAccepted(r.Problem.Kind)
 	case r.Rollout.To.Content != r.Accepted.Content && !quarantined(r):

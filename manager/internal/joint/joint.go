@@ -1,0 +1,238 @@
+// Package joint decides how the stacks of one commit wait for each other. A giver, which removes a service or
+// gives up data, is held until all of them are prepared. It returns to its former revision if a receiver, which
+// adds that service or writes that data, fails afterwards. Other updates stay independent.
+//
+// The package does not change the cluster state: the leader carries out its verdicts.
+package joint
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// Cluster answers the questions that are too costly to ask about every part.
+type Cluster interface {
+	// Preflight checks a part that has not begun.
+	Preflight(*Part) Preflight
+	// CanReturn reports whether a giver can safely run Joint.From once its receivers have stopped.
+	CanReturn(giver *Part, receivers []*Part) bool
+}
+
+// Preflight is the result of a part's pre-flight checks.
+type Preflight struct {
+	FailsNow bool
+	Obstacle string // why they would still fail once the other parts have made way
+}
+
+// A Verdict is what becomes of one part.
+type Verdict struct {
+	Joint swarm.Joint    // to store; zero if the part no longer concerns any other
+	Hold  *swarm.Problem // why its newest commit must wait
+
+	SkipsOrder bool // a stack that it deploys after cannot begin before it
+	Withdraws  bool // it must stop trying, so that a giver can return
+
+	ReturnsFrom []*Part // its receivers, if it returns to Joint.From
+}
+
+// A scope is all parts of a commit or, with an item, those that take it.
+type scope struct {
+	source swarm.SourceID
+	commit swarm.Revision
+	item   Item
+}
+
+// scopes returns the scopes of the items in each of the part's commits. The zero item means all parts.
+func (p *Part) scopes(items ...Item) (scopes []scope) {
+	for _, commit := range p.Joint.Commits {
+		for _, item := range items {
+			scopes = append(scopes, scope{p.Source, commit, item})
+		}
+	}
+	return scopes
+}
+
+// A laggard is the least ready part of a scope.
+type laggard struct {
+	readiness Readiness
+	stack     swarm.StackName
+	state     string
+}
+
+func (l laggard) worse(other laggard) laggard {
+	if other.readiness > l.readiness {
+		return other
+	}
+	return l
+}
+
+// A round sums up each scope once, so that its cost is linear in the number of parts.
+type round struct {
+	cluster  Cluster
+	parts    map[swarm.StackName]*Part // the unfinished ones
+	members  map[scope][]*Part
+	laggards map[scope]laggard
+	unplaced map[scope]laggard // filled on demand
+	active   map[scope]bool    // a part waits or may return
+	withheld map[scope]bool    // a giver still has the item, and is not about to give it up
+	verdicts map[swarm.StackName]*Verdict
+}
+
+// Decide returns a verdict for each part. The first of several equally unready parts is named as the cause.
+func Decide(parts []*Part, cluster Cluster) map[swarm.StackName]*Verdict {
+	r := round{
+		cluster: cluster, parts: map[swarm.StackName]*Part{}, members: map[scope][]*Part{},
+		laggards: map[scope]laggard{}, unplaced: map[scope]laggard{}, active: map[scope]bool{},
+		withheld: map[scope]bool{}, verdicts: map[swarm.StackName]*Verdict{},
+	}
+	for _, p := range parts {
+		r.add(p)
+	}
+	for _, p := range parts {
+		v := r.verdicts[p.Name]
+		if p.Held() && p.Joint.Waits {
+			v.Hold, v.SkipsOrder = r.awaited(p).hold(p.Name), r.mustPrecede(p)
+		}
+		if p.Joint.MayReturn() {
+			r.followReceivers(p, v)
+		}
+		v.Joint.StalledBy = r.stalledBy(p)
+		concerned := r.parts[p.Name] != nil && anyOf(r.active, p.scopes(Item{}))
+		if !concerned && !v.Joint.MayReturn() && !Vacates(p.StackRecord) {
+			v.Joint = swarm.Joint{}
+		}
+	}
+	return r.verdicts
+}
+
+func anyOf(set map[scope]bool, scopes []scope) bool {
+	return slices.ContainsFunc(scopes, func(s scope) bool { return set[s] })
+}
+
+func (r *round) add(p *Part) {
+	r.verdicts[p.Name] = &Verdict{Joint: p.Joint}
+	readiness, state := p.readiness()
+	waits := p.Joint.Waits && p.Problem != nil
+	for _, s := range p.scopes(Item{}) {
+		r.active[s] = r.active[s] || waits || p.Joint.MayReturn()
+	}
+	if readiness == Finished {
+		return
+	}
+	r.parts[p.Name] = p
+	for _, s := range p.scopes(append([]Item{{}}, p.Takes...)...) {
+		r.members[s] = append(r.members[s], p)
+		r.laggards[s] = r.laggards[s].worse(laggard{readiness, p.Name, state})
+		if p.Frozen() && s.item != (Item{}) {
+			r.laggards[s] = r.laggards[s].worse(laggard{Blocked, p.Name, "is suspended or stopped"})
+		}
+	}
+	if len(p.Gives) > 0 && (waits || readiness == Failed) {
+		for _, s := range p.scopes(append([]Item{{}}, p.Gives...)...) {
+			r.withheld[s] = true
+		}
+	}
+}
+
+func (r *round) worst(scopes []scope) (worst laggard) {
+	for _, s := range scopes {
+		worst = worst.worse(r.laggards[s])
+	}
+	return worst
+}
+
+// awaited returns what a held part waits for. An expedited one waits only for its receivers.
+func (r *round) awaited(p *Part) laggard {
+	scopes := append(p.scopes(p.Gives...), p.scopes(Item{Unknown: p.expedited()})...)
+	worst := r.worst(scopes)
+	for _, s := range scopes {
+		if worst.readiness <= Prepared {
+			worst = worst.worse(r.firstUnplaced(s))
+		}
+	}
+	return worst
+}
+
+func (r *round) firstUnplaced(s scope) laggard {
+	first, known := r.unplaced[s]
+	if known {
+		return first
+	}
+	for _, p := range r.members[s] {
+		if obstacle := r.cluster.Preflight(p).Obstacle; obstacle != "" {
+			first = laggard{Stuck, p.Name, "cannot start: " + obstacle}
+			break
+		}
+	}
+	r.unplaced[s] = first
+	return first
+}
+
+// hold returns the problem of a stack that waits for the laggard, or nil if it need not.
+func (l laggard) hold(waiting swarm.StackName) *swarm.Problem {
+	problem := &swarm.Problem{Kind: swarm.ProblemHeld}
+	switch {
+	case l.readiness <= Prepared:
+		return nil
+	case l.readiness == Preparing: // naming the stack would rewrite every giver after each build
+		problem.Text = "the other stacks of its commit are not ready yet"
+	case l.stack == waiting:
+		problem.Text = "it " + l.state
+	default:
+		problem.Text = fmt.Sprintf("it deploys together with %s, which %s", l.stack, l.state)
+		problem.Hold = swarm.Hold{After: l.stack, Blocked: l.readiness >= Blocked, Failed: l.readiness == Failed}
+	}
+	return problem
+}
+
+// needsGiver reports whether a part cannot begin while the givers of its commits stay as they are.
+func (r *round) needsGiver(p *Part) bool {
+	data := slices.DeleteFunc(slices.Clone(p.Takes), func(item Item) bool { return item.Data == "" })
+	return anyOf(r.withheld, p.scopes(data...)) || anyOf(r.withheld, p.scopes(Item{})) && r.cluster.Preflight(p).FailsNow
+}
+
+func (r *round) mustPrecede(giver *Part) bool {
+	return len(giver.Gives) > 0 && slices.ContainsFunc(giver.After, func(name swarm.StackName) bool {
+		return r.parts[name] != nil && r.needsGiver(r.parts[name])
+	})
+}
+
+func (r *round) stalledBy(p *Part) swarm.StackName {
+	worst := r.worst(p.scopes(Item{}))
+	waiting := p.Problem == nil && p.Rollout.Phase == swarm.PhaseWaiting
+	if waiting && worst.readiness == Failed && r.needsGiver(p) {
+		return worst.stack
+	}
+	return ""
+}
+
+// followReceivers decides about a giver that was released. It returns only after its receivers have stopped.
+func (r *round) followReceivers(giver *Part, v *Verdict) {
+	scopes := giver.scopes(giver.Gives...)
+	worst := r.worst(scopes)
+	if worst.readiness == Finished {
+		v.Joint.From = swarm.Rendered{}
+	}
+	if worst.readiness < Blocked || !giver.Gave || giver.Frozen() {
+		return
+	}
+	var receivers []*Part
+	for _, s := range scopes {
+		receivers = append(receivers, r.members[s]...)
+	}
+	if slices.ContainsFunc(receivers, func(p *Part) bool { return p.Runs && !p.mustWithdraw() && !p.staysFailed() }) {
+		return // it may yet succeed, or is still stopping
+	}
+	if slices.ContainsFunc(receivers, (*Part).staysFailed) || !r.cluster.CanReturn(giver, receivers) {
+		v.Joint.From = swarm.Rendered{}
+		return
+	}
+	for _, p := range receivers {
+		r.verdicts[p.Name].Withdraws = p.mustWithdraw()
+	}
+	if !slices.ContainsFunc(receivers, (*Part).mustWithdraw) {
+		v.Hold, v.ReturnsFrom = worst.hold(giver.Name), receivers
+	}
+}

@@ -1,0 +1,147 @@
+package joint
+
+import (
+	"slices"
+
+	"github.com/gitswarm/gitswarm/manager/internal/guard"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// An Item is something that can move between stacks. One of its fields is set.
+type Item struct {
+	Service string
+	Data    string // see swarm.Mount.WrittenData
+	Unknown bool   // the stack's files were refused, so it may be about to take anything
+}
+
+// Given returns what a stack gives up between two revisions. Either may be nil.
+func Given(before, after *swarm.Stack) []Item {
+	return items(before, after, guard.AbandonedWriters(before, after))
+}
+
+// Taken returns what a stack gains between two revisions. Either may be nil.
+func Taken(before, after *swarm.Stack) []Item {
+	return items(after, before, guard.NewWriters(before, after))
+}
+
+func items(with, without *swarm.Stack, writers []guard.Writer) (found []Item) {
+	if with == nil {
+		return nil
+	}
+	for _, service := range with.WithoutPreStart().Services {
+		if _, both := without.Service(service.Name); !both {
+			found = append(found, Item{Service: service.Name})
+		}
+	}
+	for _, w := range writers {
+		for _, mount := range w.Spec.Mounts {
+			if data := mount.WrittenData(w.Stack); data != "" {
+				found = append(found, Item{Data: data})
+			}
+		}
+	}
+	return found
+}
+
+// Readiness is how far a part is from being deployed. Greater is worse.
+type Readiness int
+
+// The degrees of readiness.
+const (
+	Finished  Readiness = iota
+	Prepared            // it is built and admitted
+	Preparing           // it is being built or rolled back
+	Stuck               // it waits for an image, capacity or the like
+	Blocked             // it waits for a person or a deployment window
+	Failed
+)
+
+// A Part is one stack of a joint change.
+type Part struct {
+	swarm.StackRecord
+	Gives, Takes []Item // by its newest commit
+
+	Gave bool // its accepted revision lacks something of Joint.From
+	Runs bool // it has or is about to have containers for what it takes
+
+	// Rules is what windows and after: hold it for. Stacks that are held themselves do not count.
+	Rules swarm.Hold
+	After []swarm.StackName // the stacks that it deploys after
+}
+
+// readiness also returns a phrase to follow the stack's name. That never quotes a container's output.
+func (p *Part) readiness() (Readiness, string) {
+	switch {
+	case p.Problem != nil && p.Joint.Passive:
+		return Prepared, ""
+	case p.Problem != nil:
+		return p.readinessOfHead()
+	case p.Removing, p.Accepted.Content == p.Healthy.Content:
+		return Finished, ""
+	case rolloutFailed(p.StackRecord):
+		return Failed, "failed to roll out"
+	case p.Rollout.Phase == swarm.PhaseRollingBack:
+		return Preparing, ""
+	}
+	return Prepared, ""
+}
+
+func (p *Part) readinessOfHead() (Readiness, string) {
+	switch p.Problem.Kind {
+	case swarm.ProblemHeld:
+		switch {
+		case p.expedited():
+		case p.Rules.Blocked:
+			return Blocked, "deploys after " + string(p.Rules.After)
+		case !p.Rules.Opens.IsZero():
+			return Blocked, "waits for a deployment window"
+		}
+		return Prepared, ""
+	case swarm.ProblemBuilding:
+		return Preparing, ""
+	case swarm.ProblemWaiting:
+		return Stuck, "cannot be deployed yet"
+	case swarm.ProblemApproval:
+		return Blocked, "needs approval"
+	case swarm.ProblemApplied:
+		return Blocked, "was applied manually"
+	case swarm.ProblemBuildFailed:
+		return Failed, "failed to build"
+	case swarm.ProblemQuarantine:
+		return Failed, "was rolled back"
+	}
+	return Failed, "was refused"
+}
+
+func (p *Part) expedited() bool { return p.Gate != nil && p.Gate.Expedited }
+
+// mustWithdraw reports whether the part has failed, and could start its new services again by itself.
+func (p *Part) mustWithdraw() bool {
+	firstDeployment := p.Rollout.Phase == swarm.PhaseFailed && p.Healthy.Content == ""
+	ended := firstDeployment || p.Rollout.Phase == swarm.PhaseRolledBack
+	return ended && rolloutFailed(p.StackRecord) && !IsWithdrawn(p.StackRecord)
+}
+
+// staysFailed reports whether the part keeps its new containers after a failure.
+func (p *Part) staysFailed() bool {
+	return p.Rollout.Phase == swarm.PhasePaused || p.Rollout.Phase == swarm.PhaseFailed && p.Healthy.Content != ""
+}
+
+// rolloutFailed reports whether the accepted revision has failed, and has not been retried since.
+func rolloutFailed(r swarm.StackRecord) bool {
+	backsOff := r.Rollout.To.Content == r.Accepted.Content && !r.Rollout.Again.IsZero()
+	return isQuarantined(r) || backsOff && r.Rollout.Phase != swarm.PhaseRollingBack
+}
+
+func isQuarantined(r swarm.StackRecord) bool {
+	return slices.ContainsFunc(r.Quarantine, func(q swarm.Quarantined) bool { return q.Content == r.Accepted.Content })
+}
+
+// IsWithdrawn reports whether a stack has given back what its accepted revision takes over.
+func IsWithdrawn(r swarm.StackRecord) bool { return r.Joint.Withdrawn && isQuarantined(r) }
+
+// Vacates reports whether a stack must run nothing, because it gave back what it took over and has no
+// earlier revision. A retry or a commit ends that.
+func Vacates(r swarm.StackRecord) bool {
+	return IsWithdrawn(r) && r.Healthy.Content == "" && !r.Removing
+}

@@ -1,0 +1,279 @@
+package manager
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gitswarm/gitswarm/manager/internal/guard"
+	"github.com/gitswarm/gitswarm/manager/internal/holds"
+	"github.com/gitswarm/gitswarm/manager/internal/joint"
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
+	"github.com/gitswarm/gitswarm/manager/internal/revisions"
+	"github.com/gitswarm/gitswarm/manager/placement"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/reconciler"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// jointContents are the revisions of a stack in a joint change. Any of them may be nil.
+type jointContents struct {
+	from    *swarm.Stack // before the change
+	healthy *swarm.Stack
+	base    *swarm.Stack // see revisions.Base
+	next    *swarm.Stack // its newest commit, or the accepted one if that was refused
+}
+
+func (r *renderer) jointContents(ctx context.Context, record swarm.StackRecord) (c jointContents, err error) {
+	load := func(content swarm.Digest) *swarm.Stack {
+		stack, failure := r.content(ctx, content)
+		err = errors.Join(err, failure)
+		return stack
+	}
+	c.from, c.healthy = load(cmp.Or(record.Joint.From.Content, record.Healthy.Content)), load(record.Healthy.Content)
+	if !record.Removing {
+		c.base = load(revisions.Base(record).Content)
+	}
+	if !isLeaving(record) {
+		c.next = load(cmp.Or(record.Head.Content, record.Accepted.Content))
+	}
+	return c, err
+}
+
+// joints follows the stacks that have a swarm.Joint during one leader term.
+type joints struct {
+	*renderer
+	stacks map[swarm.StackName]uint64 // their versions
+
+	// Pre-flight checks are repeated once per holdCheckInterval, not after every change to the store.
+	preflights map[stackVersion]joint.Preflight
+	checked    time.Time
+}
+
+type stackVersion struct {
+	name    swarm.StackName
+	version uint64
+}
+
+// A jointRound is one evaluation of all joint changes. It implements joint.Cluster.
+type jointRound struct {
+	*joints
+	ctx      context.Context
+	view     *store.View
+	contents map[swarm.StackName]jointContents
+	prospect *placement.Prospect // built on first use
+	err      error               // voids the verdicts
+}
+
+// reconcile stores the progress of the joint changes, and returns the verdicts for the held stacks to follow.
+func (j *joints) reconcile(ctx context.Context, changed []swarm.StackName, opens windowCache) (map[stackVersion]*joint.Verdict, error) {
+	if now := j.store.Now(); now.Sub(j.checked).Abs() >= holdCheckInterval {
+		j.preflights, j.checked = make(map[stackVersion]joint.Preflight), now
+	}
+	round := &jointRound{joints: j, ctx: ctx, view: j.store.View(), contents: make(map[swarm.StackName]jointContents)}
+	var parts []*joint.Part
+	j.track(round.view, changed)
+	for _, name := range slices.Sorted(maps.Keys(j.stacks)) {
+		record, _ := round.view.Stack(name)
+		parts = append(parts, round.part(record, opens))
+	}
+	verdicts := joint.Decide(parts, round)
+	if round.err != nil {
+		return nil, fmt.Errorf("check changes across stacks: %w", round.err)
+	}
+	if updates := round.updates(parts, verdicts); len(updates) > 0 {
+		err := j.propose(ctx, j.store.Recorded(store.Command{UpdateJoints: &store.UpdateJoints{Stacks: updates}}))
+		if err != nil {
+			return nil, err
+		}
+	}
+	byVersion := make(map[stackVersion]*joint.Verdict)
+	for _, p := range parts {
+		byVersion[stackVersion{p.Name, p.Version}] = verdicts[p.Name]
+	}
+	return byVersion, nil
+}
+
+// track updates the set of stacks. The view may be ahead of the changes, and a giver must never be judged
+// without the other stacks of its commit, so all stacks are listed when one of the set has a new version.
+func (j *joints) track(view *store.View, changed []swarm.StackName) {
+	outdated := func(name swarm.StackName) bool {
+		record, _ := view.Stack(name)
+		version, tracked := j.stacks[name]
+		return tracked != (len(record.Joint.Commits) > 0) || tracked && version != record.Version
+	}
+	if !slices.ContainsFunc(slices.AppendSeq(slices.Clip(changed), maps.Keys(j.stacks)), outdated) {
+		return
+	}
+	clear(j.stacks)
+	for record := range view.EachStack() {
+		if len(record.Joint.Commits) > 0 {
+			j.stacks[record.Name] = record.Version
+		}
+	}
+}
+
+func (r *jointRound) part(record swarm.StackRecord, opens windowCache) *joint.Part {
+	c, err := r.jointContents(r.ctx, record)
+	r.contents[record.Name], r.err = c, errors.Join(r.err, err)
+	p := &joint.Part{
+		StackRecord: record, Gives: joint.Given(c.from, c.next), Takes: joint.Taken(c.healthy, c.next),
+		Gave: len(joint.Given(c.from, c.base)) > 0,
+		Runs: len(joint.Taken(c.healthy, c.base)) > 0 || !record.Rollout.Phase.Ended(),
+	}
+	if joint.Vacates(record) {
+		p.Runs = slices.ContainsFunc(r.view.Tasks(record.Name), func(t swarm.Task) bool { return t.Status.State.Live() })
+	}
+	if record.Head.Content == "" && !record.Joint.Passive {
+		p.Takes = append(p.Takes, joint.Item{Unknown: true})
+	}
+	if source, _ := r.view.Source(record.Source); record.Held() {
+		rules := source.Status.Rules
+		unheld := func(name swarm.StackName) (swarm.StackRecord, bool) {
+			first, found := r.view.Stack(name)
+			return first, found && !first.Held()
+		}
+		problem := holds.Environment{Rules: rules, Opens: opens.next(rules, r.now()), Stack: unheld}.Check(record.Name)
+		p.Rules, p.After = cmp.Or(problem, &swarm.Problem{}).Hold, holds.Dependencies(rules, record.Name)
+	}
+	return p
+}
+
+// Preflight checks a part's newest commit as if it were accepted.
+func (r *jointRound) Preflight(p *joint.Part) joint.Preflight {
+	key, next := stackVersion{p.Name, p.Version}, r.contents[p.Name].next
+	pending := p.Held() || p.Problem == nil && mayBegin(p.StackRecord)
+	awaitsRename := p.Transfer != nil && p.Transfer.From != "" // its former name holds all that it needs
+	if next == nil || !pending || awaitsRename {
+		return joint.Preflight{}
+	}
+	result, known := r.preflights[key]
+	if known {
+		return result
+	}
+	stack, _, err := r.viewStack(r.ctx, r.view, p.Name)
+	if err != nil {
+		r.err = err
+		return result
+	}
+	stack.Record.Accepted, stack.Accepted = p.Head, next
+	stack.Record.Rollout = swarm.Rollout{ID: p.Rollout.ID + 1, From: p.Healthy, To: p.Head, Phase: swarm.PhaseWaiting}
+	if obstacles, _ := r.placer.PlanObstacles(r.view, stack, nil); len(obstacles) > 0 {
+		lasting := r.placer.LastingObstacles(r.view, stack, r.pendingChanges())
+		result = joint.Preflight{FailsNow: true, Obstacle: strings.Join(lasting, "; ")}
+	}
+	r.preflights[key] = result
+	return result
+}
+
+func (r *jointRound) pendingChanges() *placement.Prospect {
+	if r.prospect == nil {
+		r.prospect = new(placement.Prospect)
+		for name, c := range r.contents {
+			r.prospect.Add(r.view, name, c.healthy, c.next)
+		}
+	}
+	return r.prospect
+}
+
+// CanReturn is false after an irreversible job, or if a stack other than the receivers writes the data by now.
+func (r *jointRound) CanReturn(giver *joint.Part, receivers []*joint.Part) bool {
+	c := r.contents[giver.Name]
+	for name := range giver.Rollout.Jobs {
+		if job, found := c.base.Service(name); found && !job.Reversible && giver.Rollout.To.Content != giver.Joint.From.Content {
+			return false
+		}
+	}
+	returning := guard.AbandonedWriters(c.from, c.base)
+	isRival := func(other guard.Writer) bool {
+		return slices.ContainsFunc(returning, func(w guard.Writer) bool { return len(w.Shared(other.Writer)) > 0 })
+	}
+	for record := range r.view.EachStack() {
+		if record.Name == giver.Name || joint.Vacates(*record) {
+			continue
+		}
+		running := revisions.Base(*record)
+		if slices.ContainsFunc(receivers, func(p *joint.Part) bool { return p.Name == record.Name }) {
+			running = record.Healthy
+		}
+		stack, err := r.content(r.ctx, running.Content)
+		if r.err = errors.Join(r.err, err); slices.ContainsFunc(guard.WritersOf(stack), isRival) {
+			return false
+		}
+	}
+	return true
+}
+
+// updates returns what the verdicts change. A return includes its receivers, so that a retry of one voids it.
+func (r *jointRound) updates(parts []*joint.Part, verdicts map[swarm.StackName]*joint.Verdict) (updates []store.JointUpdate) {
+	givesBack := make(map[swarm.StackName]bool)
+	for _, v := range verdicts {
+		for _, receiver := range v.ReturnsFrom {
+			givesBack[receiver.Name] = true
+		}
+	}
+	for _, p := range parts {
+		v := verdicts[p.Name]
+		u := store.JointUpdate{Stack: p.Name, Version: p.Version, Rollout: p.Rollout.ID, Joint: v.Joint, Withdraw: v.Withdraws}
+		if len(v.ReturnsFrom) > 0 {
+			u.Return = v.Hold
+			for _, volume := range r.contents[p.Name].from.Volumes {
+				if id := ownership.Declared(p.Name, volume); !volume.External && givesBack[r.view.VolumeOwner(id)] {
+					u.Volumes = append(u.Volumes, swarm.VolumeName{ID: id, Name: swarm.NewVolumeID(p.Name, volume.Name)})
+				}
+			}
+		}
+		if u.Return != nil || u.Withdraw || givesBack[p.Name] || !reflect.DeepEqual(u.Joint, p.Joint) {
+			updates = append(updates, u)
+		}
+	}
+	return updates
+}
+
+// withJoint returns a stack as the reconciler must see it during a joint change. A receiver that vacates
+// is taken down like a removed stack. A writer that has returned starts where its host directory is.
+func withJoint(stack reconciler.View) reconciler.View {
+	if joint.Vacates(stack.Record) {
+		stack.Record.Removing, stack.Record.Suspended, stack.Accepted = true, "", nil
+	}
+	unchanged := stack.Accepted != nil && stack.Record.Accepted.Content == stack.Record.Healthy.Content
+	if !unchanged || len(stack.Record.Joint.Nodes) == 0 {
+		return stack
+	}
+	pinned := *stack.Accepted
+	pinned.Services = slices.Clone(pinned.Services)
+	for i, service := range pinned.Services {
+		placed := slices.ContainsFunc(stack.Tasks, func(t swarm.Task) bool { return t.Service.Name() == service.Name && t.Node != "" })
+		if node := stack.Record.Joint.Nodes[service.Name]; node != "" && !placed {
+			pinned.Services[i].Constraints = append(slices.Clip(service.Constraints), "node.id=="+string(node))
+		}
+	}
+	stack.Accepted, stack.Healthy = &pinned, &pinned
+	return stack
+}
+
+// keepJointRecord keeps the record of an emptied stack that may run again, and frees its ports and networks.
+func keepJointRecord(view *store.View, decide *store.Decide) {
+	decision := &decide.Decision
+	record, _ := view.Stack(decision.Stack)
+	if !record.Joint.MayReturn() && !joint.Vacates(record) {
+		return
+	}
+	if decision.Gone {
+		decision.Gone, decision.Events = false, nil
+		for _, network := range view.NetworksOf(record.Name) {
+			decide.DropNetworks = append(decide.DropNetworks, network.ID)
+		}
+	} else if len(view.Tasks(record.Name)) > 0 {
+		return
+	}
+	for _, endpoint := range view.EndpointsOf(record.Name) {
+		decide.DropEndpoints = append(decide.DropEndpoints, endpoint.Service)
+	}
+}

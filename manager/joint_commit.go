@@ -1,0 +1,151 @@
+package manager
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+
+	"github.com/gitswarm/gitswarm/manager/internal/guard"
+	"github.com/gitswarm/gitswarm/manager/internal/joint"
+	"github.com/gitswarm/gitswarm/manager/internal/revisions"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// maxJointCommits bounds Joint.Commits for a stack that keeps failing.
+const maxJointCommits = 16
+
+// joinStacks ties the stacks of a commit together if one of them gives something up; see package joint.
+func (r *renderer) joinStacks(ctx context.Context, view *store.View, accept *store.AcceptStacks) error {
+	if accept == nil || accept.Source == "" || !r.store.Speaks(swarm.ChangeLevel) {
+		return nil
+	}
+	offered := sync.OnceValues(func() (map[string][]swarm.Revision, error) { return r.offeredData(ctx, view, accept.Source) })
+	var parts, givers []*swarm.Joint
+	for i := range accept.Stacks {
+		s := &accept.Stacks[i]
+		record, _ := view.Stack(s.Name)
+		before, errBefore := r.content(ctx, revisions.Base(record).Content)
+		next, errNext := r.content(ctx, s.Head.Content)
+		if err := errors.Join(errBefore, errNext); err != nil {
+			return err
+		}
+		refused := next == nil && !s.Removed
+		runs := record.Healthy.Content != "" && !record.IsStopped() && !record.Removing
+		gives := runs && !refused && len(joint.Given(before, next)) > 0
+		s.Joint = swarm.Joint{
+			Commits: record.Joint.Commits,
+			Waits:   gives || takesVolume(view, *s) || refused && record.Joint.Waits,
+			Passive: s.Removed || s.Problem != nil && s.Problem.InUse,
+		}
+		if gives {
+			s.Joint.Nodes = directoryNodes(view, guard.AbandonedWriters(before, next))
+		}
+		for _, item := range joint.Taken(before, next) {
+			if item.Data == "" {
+				continue
+			}
+			commits, err := offered()
+			if err != nil {
+				return err
+			}
+			addCommits(&s.Joint, commits[item.Data]...)
+		}
+		if isPartOfCommit(record, *s) {
+			if parts = append(parts, &s.Joint); gives {
+				givers = append(givers, &s.Joint)
+			}
+		}
+	}
+	tieTogether(accept.Status.Head, parts, givers)
+	for i := range accept.Stacks {
+		if s := &accept.Stacks[i]; len(s.Joint.Commits) == 0 {
+			s.Joint = swarm.Joint{}
+		}
+	}
+	return nil
+}
+
+// tieTogether adds a commit to its parts if one of its givers has another part to wait for.
+func tieTogether(commit swarm.Revision, parts, givers []*swarm.Joint) {
+	awaited := slices.DeleteFunc(slices.Clone(parts), func(part *swarm.Joint) bool { return part.Passive })
+	needed := false
+	for _, giver := range givers {
+		if slices.ContainsFunc(awaited, func(part *swarm.Joint) bool { return part != giver }) {
+			needed = true
+		} else {
+			giver.Waits = len(giver.Commits) > 0
+		}
+	}
+	if !needed {
+		return
+	}
+	for _, part := range parts {
+		addCommits(part, commit)
+	}
+}
+
+func addCommits(j *swarm.Joint, commits ...swarm.Revision) {
+	for _, commit := range commits {
+		if !slices.Contains(j.Commits, commit) {
+			j.Commits = append(slices.Clip(j.Commits[:min(len(j.Commits), maxJointCommits-1)]), commit)
+		}
+	}
+}
+
+// isPartOfCommit is false for a stack that stays as it is, or that is only refused once more.
+func isPartOfCommit(record swarm.StackRecord, s store.AcceptStack) bool {
+	switch {
+	case s.Removed:
+		return true
+	case s.Problem == nil:
+		return s.Head.Content != record.Accepted.Content
+	}
+	repeated := record.Problem != nil && record.Problem.Kind == s.Problem.Kind && record.Inputs.Digest == s.Inputs.Digest
+	return !repeated || s.Problem.Kind == swarm.ProblemApproval
+}
+
+// takesVolume reports whether accepting a stack would make it the owner of another stack's volume.
+func takesVolume(view *store.View, s store.AcceptStack) bool {
+	return s.Transfer != nil && slices.ContainsFunc(s.Transfer.Volumes, func(v swarm.VolumeName) bool {
+		owner := view.VolumeOwner(v.ID)
+		return owner != s.Name && owner != s.Transfer.From
+	})
+}
+
+// offeredData returns the commits by which a source's stacks are giving up data. A later commit may name
+// another receiver for it.
+func (r *renderer) offeredData(ctx context.Context, view *store.View, source swarm.SourceID) (map[string][]swarm.Revision, error) {
+	offered := make(map[string][]swarm.Revision)
+	for record := range view.EachStack() {
+		if record.Source != source || !record.Joint.Waits && !record.Joint.MayReturn() {
+			continue
+		}
+		contents, err := r.jointContents(ctx, *record)
+		if err != nil {
+			return nil, err
+		}
+		for _, item := range joint.Given(contents.from, contents.next) {
+			offered[item.Data] = record.Joint.Commits
+		}
+	}
+	return offered, nil
+}
+
+// directoryNodes returns where the single-replica writers of host directories run.
+func directoryNodes(view *store.View, writers []guard.Writer) map[string]swarm.NodeID {
+	nodes := make(map[string]swarm.NodeID)
+	for _, w := range writers {
+		binds := slices.ContainsFunc(w.Spec.Mounts, func(m swarm.Mount) bool { return m.Kind == swarm.MountBind })
+		if !binds || w.Service.Replicas != 1 || w.Service.Mode.PerNode() {
+			continue
+		}
+		for task := range view.EachTask(w.Stack) {
+			if task.Service == w.ID() && task.Run == nil && task.Node != "" && task.Status.State.Live() {
+				nodes[w.Service.Name] = task.Node
+			}
+		}
+	}
+	return nodes
+}
