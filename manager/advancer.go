@@ -171,7 +171,7 @@ func (a *advancer) noteRevoked(ctx context.Context, view *store.View, stack *rec
 // unplaced tasks.
 func (a *advancer) assignResources(ctx context.Context, view *store.View, stackView reconciler.View, decision swarm.Decision) (store.Decide, error) {
 	decide := store.Decide{Decision: decision, Volumes: a.placer.AdoptSlots(view, stackView)}
-	if stackView.Record.Leaves() {
+	if stackView.Record.Leaves() && stackView.Handovers.Peer == "" {
 		keepJointRecord(view, &decide)
 		return decide, nil
 	}
@@ -220,7 +220,8 @@ func (a *advancer) storePartialRollback(ctx context.Context, decide *store.Decid
 
 // isNoop reports whether proposing d would change nothing.
 func isNoop(d store.Decide) bool {
-	return d.Decision.Empty() && len(d.Networks) == 0 && len(d.DropNetworks) == 0 && len(d.Endpoints) == 0 && len(d.DropEndpoints) == 0 && len(d.Volumes) == 0
+	return d.Decision.Empty() && len(d.Networks) == 0 && len(d.DropNetworks) == 0 && len(d.Endpoints) == 0 && len(d.DropEndpoints) == 0 && len(d.Volumes) == 0 &&
+		len(d.Givers) == 0
 }
 
 // dependsOnAllNodes reports whether a change to any node can affect the stack. That is the case if

@@ -41,6 +41,8 @@ type planner struct {
 	source   swarm.Source
 	keys     string // the environment whose keys open encrypted files: the source's own, whatever the request says
 	dryRun   bool   // false for an apply
+
+	planned map[swarm.StackName]*swarm.Stack
 }
 
 func (p *planner) plan(ctx context.Context) (result control.PlanResult, err error) {
@@ -79,6 +81,7 @@ func (p *planner) plan(ctx context.Context) (result control.PlanResult, err erro
 	if err := p.judge(ctx, change); err != nil {
 		return result, err
 	}
+	p.planned = plannedContents(change)
 	for _, c := range change.candidates {
 		c.addFindings(policy.AsWarnings(c.future, c.problem))
 		c.addFindings(p.ambiguousNames(ctx, c))
@@ -304,6 +307,10 @@ func (p *planner) stack(ctx context.Context, c *candidate, declared []swarm.Allo
 	plan.Plan, plan.Interrupted = reconciler.Diff(stackView), reconciler.Interrupted(stackView)
 	plan.Findings = append(slices.Clip(plan.Findings), c.quorumHints(stackView, plan.Plan)...)
 
+	stackView.Planned = p.planned
+	for _, line := range p.placer.PlanHandovers(p.view, stackView) {
+		plan.Waits = append(plan.Waits, c.loaded.Hide(line))
+	}
 	refusal := p.placer.PlacePlan(p.view, stackView, &plan.Plan)
 	obstacles, wait := p.placer.PlanObstacles(p.view, stackView, declared)
 	if refusal != "" {

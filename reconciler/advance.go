@@ -19,7 +19,8 @@ import (
 func Advance(view View, now time.Time) swarm.Decision {
 	s := newStep(view, now)
 	s.excuse()
-	if view.Record.Leaves() {
+	s.noteHandover()
+	if view.Record.Leaves() && !s.awaitsPeer() {
 		s.leave()
 		return s.result()
 	}

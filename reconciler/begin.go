@@ -32,6 +32,7 @@ func (s *step) begin() {
 		Phase: swarm.PhaseProgressing, Began: s.now, Opened: old.Opened, Operator: reason,
 		Restarts: maps.Clone(s.view.Record.Generation), Completed: old.Completed,
 	}
+	s.noteHandover()
 	s.load()
 	s.skipStepsOfRollback()
 	s.countDirty(func(*service) bool { return true })
@@ -68,6 +69,9 @@ func (s *judgement) due() (swarm.Rendered, bool) {
 	refused := accepted.Content == "" || s.quarantined(accepted.Content)
 	if r.ID == 0 || r.Phase == swarm.PhaseSuperseded || accepted.Content != r.To.Content && !refused {
 		return accepted, !refused
+	}
+	if r.Withdrawn && !refused && r.Phase != swarm.PhaseRollingBack {
+		return accepted, !s.view.Handovers.Failed || s.restartAsked()
 	}
 
 	switch r.Phase {

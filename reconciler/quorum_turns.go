@@ -131,17 +131,9 @@ func (s *situation) reaches(sv *service, ok func(*quorumGroup) bool) bool {
 	if len(s.quorums) == 0 {
 		return false
 	}
-	for queue, i := []*service{sv}, 0; i < len(queue); i++ {
-		if slices.ContainsFunc(queue[i].replicas, func(st *replica) bool { return slices.ContainsFunc(st.groups, ok) }) {
-			return true
-		}
-		for _, dependency := range s.dependencies(s.content(s.rollout.To))[queue[i].name] {
-			if other := s.service(dependency.Service); other != nil && !slices.Contains(queue, other) {
-				queue = append(queue, other)
-			}
-		}
-	}
-	return false
+	return slices.ContainsFunc(s.withDependencies(sv), func(each *service) bool {
+		return slices.ContainsFunc(each.replicas, func(st *replica) bool { return slices.ContainsFunc(st.groups, ok) })
+	})
 }
 
 // isRolling reports whether the rollout has yet to replace a member that serves, or is replacing one.

@@ -17,17 +17,29 @@ func (s *step) progress() {
 		s.fail(f)
 		return
 	}
+	if s.view.Handovers.Failed {
+		s.withdraw(s.view.Handovers.Why)
+		return
+	}
+	postponed := s.view.Handovers.Postpones && s.rollout.Touched.IsZero()
+	s.rollout.Handover.Ready = postponed // despite obstacles, which the receiver may have to clear
 	if len(s.view.Obstacles) > 0 && (s.rollout.Touched.IsZero() || s.view.Barred) {
 		s.wait(strings.Join(s.view.Obstacles, "; "))
+		return
+	}
+	if postponed {
+		s.wait(s.view.Handovers.Why)
 		return
 	}
 
 	waits := ""
 	for _, sv := range s.services {
-		waits = cmp.Or(waits, s.roll(sv, s.blocked(sv)))
+		waits = cmp.Or(waits, s.roll(sv, cmp.Or(s.blocked(sv), s.awaitsReceiver(sv))))
 	}
 	s.noteJobs()
-	if s.cleared() {
+	if s.awaitsPeer() {
+		waits = cmp.Or(waits, s.holdForPeer())
+	} else if s.cleared() {
 		s.succeed()
 		return
 	}

@@ -69,7 +69,7 @@ func (s *step) quarantine(environment bool) {
 	r := &s.rollout
 	r.Again = time.Time{}
 	switch {
-	case r.From.Content == r.To.Content:
+	case r.From.Content == r.To.Content, r.Withdrawn:
 	case environment:
 		r.Again = s.now.Add(environmentWait)
 	default:

@@ -101,14 +101,7 @@ func (s *step) settled() bool {
 	if s.decision.Ended != nil || len(s.decision.Create) > 0 || slices.ContainsFunc(s.preStart, (*task).live) {
 		return false
 	}
-	for _, sv := range s.services {
-		for _, st := range sv.replicas {
-			if done, _ := s.done(st); !done && !st.late {
-				return false
-			}
-		}
-	}
-	return true
+	return !slices.ContainsFunc(s.services, func(sv *service) bool { return !s.allDone(sv) })
 }
 
 // sweep removes what is no longer wanted, and reports whether it is gone:

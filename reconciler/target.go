@@ -38,7 +38,6 @@ func Target(view View) Destination {
 			target.Services, target.Going = append(target.Services, *sv.to), append(target.Going, sv.to.Name)
 		}
 	}
-	releasePorts(target.Services, target.Going)
 
 	from, to := view.Healthy, s.content(s.rollout.To)
 	if s.rollout.Phase == swarm.PhaseRolledBack || to == nil {

@@ -58,6 +58,11 @@ type View struct {
 	// Barred means that Obstacles also hold a rollout that took over the replicas of a superseded one.
 	Barred bool
 
+	Handovers Handovers
+
+	// Planned has, for a plan, the contents that the same commit gives other stacks; nil for one that it removes.
+	Planned map[swarm.StackName]*swarm.Stack
+
 	History int // ended tasks kept for a slot; 5 unless set
 
 	Settings swarm.ClusterSettings

@@ -226,6 +226,11 @@ type Rollout struct {
 
 	PreStart  []PreStartResult `cbor:"240,keyasint,omitempty"` // oldest first
 	Completed []CompletedStep  `cbor:"241,keyasint,omitempty"` // carried over from one rollout to the next
+
+	Handover Handover `cbor:"370,keyasint,omitzero" json:",omitzero"`
+
+	// Withdrawn means that it failed only because another stack did. It begins again when that one recovers.
+	Withdrawn bool `cbor:"371,keyasint,omitempty" json:",omitempty"`
 }
 
 // Ended is a rollout that is over.
@@ -258,6 +263,8 @@ type Endpoint struct {
 	Names     []string     `cbor:"13,keyasint,omitempty"` // further ones, on all its networks
 	Older     []OlderPorts `cbor:"14,keyasint,omitempty"` // of Routes; by spec
 	Stopping  Stopping     `cbor:"61,keyasint,omitzero"`  // of all of its tasks, whatever they were made of
+
+	Withheld []Alias `cbor:"370,keyasint,omitempty" json:",omitempty"` // of its tasks, while another stack serves them
 }
 
 // Event is one thing that happened, for `gitswarm events`.

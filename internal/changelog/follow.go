@@ -63,6 +63,8 @@ func (p *Part) followRemoval(stack Stack) State {
 	switch {
 	case stack.Name == "":
 		return State{Outcome: Succeeded}
+	case stack.Removing && stack.Rollout.Handover.Failed:
+		return State{Outcome: Failed, Reason: stack.Rollout.Handover.Why}
 	case stack.Removing:
 		return State{Outcome: Running}
 	case stack.Problem == nil, stack.Head.Revision != p.To.Revision:
@@ -164,6 +166,8 @@ func withoutRollout(stack Stack) State {
 	serving := stack.Told == "" || stack.Told == string(swarm.PhaseHealthy)
 	stuck := (last.Phase == swarm.PhaseFailed || last.Phase == swarm.PhasePaused) && !last.Again.After(last.Over)
 	switch {
+	case last.Withdrawn && last.Handover.Failed:
+		return State{Outcome: Failed, Reason: last.Handover.Why}
 	case last.Phase == swarm.PhaseHealthy && serving:
 		return State{Outcome: Succeeded, Cause: Unchanged}
 	case last.Phase == swarm.PhaseHealthy, stuck:

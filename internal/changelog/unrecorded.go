@@ -17,7 +17,8 @@ func Unrecorded(before, after swarm.StackRecord, open []Part) (Kind, *Part) {
 	switch {
 	case after.Name == "":
 	case after.Removing:
-		if part.Removes = true; !before.Removing && !covered(func(p Part) bool { return p.Removes }) {
+		begins := !before.Removing || before.Rollout.Handover.Failed && !after.Rollout.Handover.Failed
+		if part.Removes = true; begins && !covered(func(p Part) bool { return p.Removes }) {
 			return kindOfRemoval(after), part
 		}
 	case after.Accepted.Content != before.Accepted.Content:

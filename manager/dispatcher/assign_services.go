@@ -17,10 +17,11 @@ type service struct {
 	names    []string // additional DNS names, on every network in on
 	stopping swarm.Stopping
 	older    []swarm.OlderPorts
+	withheld []swarm.Alias
 }
 
 func newService(e swarm.Endpoint) service {
-	s := service{on: make(map[swarm.NetworkID]bool), names: e.Names, stopping: e.Stopping, older: e.Older}
+	s := service{on: make(map[swarm.NetworkID]bool), names: e.Names, stopping: e.Stopping, older: e.Older, withheld: e.Withheld}
 	s.ID, s.Mode, s.VIPs, s.Ports, s.PortNames, s.Callers, s.Routes = e.Service, e.Mode, e.VIPs, e.Ports, e.PortNames, e.Callers, e.Routes
 	for _, vip := range e.VIPs {
 		s.on[vip.Network] = true
@@ -102,7 +103,9 @@ func (s *service) add(t swarm.Task, facts Facts, serving bool, nets networkView)
 	for _, network := range facts.Networks {
 		for _, name := range network.Aliases {
 			alias := swarm.Alias{Network: swarm.FindNamedNetwork(t.Service.Stack(), network.Network, nets.exists, nets.knownAs(t.Addresses)), Name: name}
-			s.Aliases = append(s.Aliases, alias)
+			if !slices.Contains(s.withheld, alias) {
+				s.Aliases = append(s.Aliases, alias)
+			}
 		}
 	}
 	ingress, _ := swarm.Entrance(t.Addresses, nets.internal)

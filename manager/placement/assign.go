@@ -30,8 +30,8 @@ func (p *Placer) Assign(view *store.View, stackView reconciler.View, decide *sto
 	// stack also proceeds if a change to the cluster settings gives it a route for a domain that
 	// another stack owns.
 	_ = p.allocateNetworks(view, stackView.Record.Name, stacks, decide)
-	problems := p.allocateEndpoints(view, stackView.Record.Name, reconciler.Target(effective), stacks, decide)
-	p.setLacking(stackView.Record.Name, len(problems) > 0)
+	lacks := p.newHandovers(view, stackView).assignEndpoints(reconciler.Target(effective), stacks, decide)
+	p.setLacking(stackView.Record.Name, lacks)
 	p.updateStopSettings(view, stackView, decide)
 	p.dropUnused(view, stackView, stacks, decide)
 	p.placeTasks(view, stackView, decide)
@@ -45,7 +45,7 @@ func rolloutWaiting(stackView reconciler.View, decision swarm.Decision) bool {
 		rollout = *decision.Rollout
 	}
 	heldBack := stackView.Record.Frozen() && rollout.To.Content != stackView.Record.Accepted.Content
-	return heldBack || rollout.Phase == swarm.PhaseWaiting && rollout.Touched.IsZero()
+	return heldBack || (rollout.Phase == swarm.PhaseWaiting || rollout.Withdrawn) && rollout.Touched.IsZero()
 }
 
 // lastHealthyView returns the view of the stack as it was before its newest revision.
@@ -59,7 +59,7 @@ func lastHealthyView(stackView reconciler.View) reconciler.View {
 // hasStarted reports whether the stack has any tasks that need addresses. Nothing is allocated
 // while its first rollout is waiting.
 func hasStarted(stackView reconciler.View, decision swarm.Decision) bool {
-	return len(decision.Create) > 0 || len(decision.Desire) > 0 || len(stackView.Tasks) > 0
+	return len(decision.Create) > 0 || len(decision.Desire) > 0 || len(stackView.Tasks) > 0 || stackView.Record.Rollout.Handover.Ready
 }
 
 // stacksOf returns the rendered stacks that tasks can belong to: the accepted one, then the last

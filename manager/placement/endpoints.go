@@ -11,14 +11,15 @@ import (
 	"github.com/gitswarm/gitswarm/manager/allocator"
 	"github.com/gitswarm/gitswarm/manager/claims"
 	"github.com/gitswarm/gitswarm/manager/store"
-	"github.com/gitswarm/gitswarm/reconciler"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // allocateEndpoints gives each service of the target its virtual addresses and
 // published ports, and returns why some have not become what the stack wants.
 // The addresses that contents of the stack fix are taken first.
-func (p *Placer) allocateEndpoints(view *store.View, name swarm.StackName, target reconciler.Destination, contents []*swarm.Stack, decide *store.Decide) (problems []string) {
+func (p *Placer) allocateEndpoints(view *store.View, d division, contents []*swarm.Stack, decide *store.Decide) (problems []string) {
+	name, target := d.target.Name, d.divided()
+	d.release(decide)
 	all := pendingNetworks{view, decide}
 	fixed, asked := fixedAddresses(all, name, contents), fixedAddresses(all, name, []*swarm.Stack{&target.Stack})
 	maps.DeleteFunc(asked, func(id swarm.ServiceID, _ []swarm.Address) bool { return !target.Keeps(id.Name()) })
@@ -27,12 +28,14 @@ func (p *Placer) allocateEndpoints(view *store.View, name swarm.StackName, targe
 			fixed[id] = without(had, asked)
 		}
 	}
-	decide.Endpoints = append(decide.Endpoints, releasedEndpoints(view, name, &target.Stack, asked)...)
+	decide.Endpoints = overlaid(decide.Endpoints, releasedEndpoints(overlaid(view.EndpointsOf(name), decide.Endpoints), &target.Stack, asked))
 	book := sync.OnceValue(func() *allocator.AddressTable { // most need none
 		return p.bookAfter(view, name, append(contents, &target.Stack), *decide, target.Keeps)
 	})
-	free := sync.OnceValue(func() []swarm.Endpoint { return withoutFreed(view.Endpoints(), name, &target.Stack) })
-	reserved := p.reservedPorts(view, target.Services)
+	free := sync.OnceValue(func() []swarm.Endpoint {
+		return withoutFreed(overlaid(view.Endpoints(), decide.Givers), name, &target.Stack)
+	})
+	reserved := p.reservedPorts(view, d.target.Services)
 	var kept []swarm.Endpoint // of services that could not have what they want
 	refused := make(map[swarm.ServiceID]bool)
 	for _, id := range slices.Sorted(maps.Keys(fixed)) {
@@ -52,7 +55,7 @@ func (p *Placer) allocateEndpoints(view *store.View, name swarm.StackName, targe
 			service.Routes = swarm.WithoutGuardHost(service.Routes)
 		}
 		given, err := endpointFor(id, service, had, others, reserved, all, book)
-		given.Fixed, given.Stopping = fixed[id], had.Stopping
+		given.Fixed, given.Stopping, given.Withheld = fixed[id], had.Stopping, d.endpoints[id].Withheld
 		if err != nil {
 			problems = append(problems, err.Error())
 			given, known = had, true
@@ -79,18 +82,14 @@ func sameEndpoint(a, b swarm.Endpoint) bool {
 }
 
 // releasedEndpoints are the endpoints of a stack's services that its target knows no more,
-// without the published ports and fixed addresses that others of it ask for.
-func releasedEndpoints(view *store.View, name swarm.StackName, target *swarm.Stack, asked map[swarm.ServiceID][]swarm.Address) (changed []swarm.Endpoint) {
-	for _, endpoint := range view.EndpointsOf(name) {
+// without the fixed addresses that others of it ask for.
+func releasedEndpoints(endpoints []swarm.Endpoint, target *swarm.Stack, asked map[swarm.ServiceID][]swarm.Address) (changed []swarm.Endpoint) {
+	for _, endpoint := range endpoints {
 		if _, stays := target.Service(endpoint.Service.Name()); stays {
 			continue
 		}
-		had := len(endpoint.Ports) + len(endpoint.Fixed)
-		endpoint.Fixed = without(endpoint.Fixed, asked)
-		endpoint.Ports = slices.DeleteFunc(slices.Clone(endpoint.Ports), func(p swarm.Port) bool {
-			return slices.ContainsFunc(target.Services, func(s swarm.Service) bool { return slices.ContainsFunc(s.Ports, p.Excludes) })
-		})
-		if len(endpoint.Ports)+len(endpoint.Fixed) < had {
+		had := len(endpoint.Fixed)
+		if endpoint.Fixed = without(endpoint.Fixed, asked); len(endpoint.Fixed) < had {
 			changed = append(changed, endpoint)
 		}
 	}

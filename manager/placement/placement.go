@@ -21,6 +21,10 @@ type Config struct {
 	// Accepted returns the accepted revisions of all stacks. It is optional. When a stack waits for
 	// a network or volume, Accepted is used to tell the user which other stack should create it.
 	Accepted func(*store.View) []*swarm.Stack
+
+	// Content reads a rendered stack, and returns nil for the empty digest. It is optional. Without it,
+	// domains, aliases and ports are not handed over between stacks.
+	Content func(swarm.Digest) (*swarm.Stack, error)
 }
 
 // A Placer tracks which cluster resources are in use and assigns free ones to tasks. Create one
@@ -30,6 +34,7 @@ type Placer struct {
 	ownPool   allocator.Pool
 	occupancy *occupancy
 	accepted  func(*store.View) []*swarm.Stack
+	content   func(swarm.Digest) (*swarm.Stack, error)
 
 	mu      sync.Mutex
 	lacking map[swarm.StackName]bool // see Lacks
@@ -44,7 +49,7 @@ func New(config Config) *Placer {
 	}
 	return &Placer{
 		store: config.Store, ownPool: config.Pool, occupancy: newOccupancy(config.Store, config.Claims), accepted: accepted,
-		lacking: make(map[swarm.StackName]bool), crowded: make(map[swarm.StackName]bool),
+		lacking: make(map[swarm.StackName]bool), crowded: make(map[swarm.StackName]bool), content: config.Content,
 	}
 }
 

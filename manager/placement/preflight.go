@@ -67,7 +67,8 @@ func (p *Placer) preflight(view *store.View, stackView reconciler.View, declared
 	problems := p.allocateNetworks(view, stackView.Record.Name, []*swarm.Stack{stackView.Accepted}, &trial)
 	problems = append(problems, p.missingNetworks(pendingNetworks{view, &trial}, stackView)...)
 	if len(problems) == 0 {
-		problems = p.allocateEndpoints(view, stackView.Record.Name, reconciler.Target(stackView), stacksOf(stackView), &trial)
+		final := p.newHandovers(view, stackView).divide(reconciler.Target(stackView), func(move, bool) bool { return true })
+		problems = p.allocateEndpoints(view, final, stacksOf(stackView), &trial)
 	}
 	found = append(found, problems...)
 	for _, network := range trial.Networks {
@@ -133,7 +134,8 @@ func (p *Placer) missingNetworks(all pendingNetworks, stackView reconciler.View)
 // RolloutPending reports whether the rollout of the accepted revision has not started yet.
 func RolloutPending(record swarm.StackRecord) bool {
 	r := record.Rollout
-	return r.To != record.Accepted || r.Phase == swarm.PhaseWaiting || r.Phase == swarm.PhaseNone
+	resumes := r.Withdrawn && r.Phase != swarm.PhaseRollingBack
+	return resumes || r.To != record.Accepted || r.Phase == swarm.PhaseWaiting || r.Phase == swarm.PhaseNone
 }
 
 // missingVolumes reports external volumes that services mount but that do not exist.

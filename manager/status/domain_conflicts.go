@@ -28,3 +28,21 @@ func (s Snapshot) domainConflictProblems(r swarm.StackRecord) []Problem {
 	}
 	return []Problem{{Code: codeDomainConflict, Subject: string(r.Name), Text: texts[0], Command: "gitswarm route ls"}}
 }
+
+// handoverProblem explains a stack's sync state if a domain, alias or port that moves is the reason for it.
+func handoverProblem(r swarm.StackRecord, stack Stack) (Problem, bool) {
+	handover := r.Rollout.Handover
+	problem := Problem{Code: codeCommitWaiting, Command: "gitswarm status " + string(handover.Peer)}
+	switch {
+	case handover.Peer == "":
+	case r.Removing:
+		if problem.Text = "not removed yet: " + handover.Why; handover.Failed {
+			problem.Code = codeRolloutFailed
+		}
+	case r.Rollout.Withdrawn && stack.Sync == RolledBack:
+		problem.Code, problem.Since, problem.Text = codeRolledBack, r.Rollout.Over, rolledBackProblem(r, stack).Text
+	case handover.Ready && stack.Sync == Waiting && r.Problem == nil:
+		problem.Since, problem.Text = r.Rollout.Began, rolloutWaitProblem(r).Text
+	}
+	return problem, problem.Text != ""
+}

@@ -77,6 +77,9 @@ func (w wait) judgeCurrent(r swarm.StackRecord) (outcome Outcome, ok bool) {
 			return Outcome{Text: unseenText(source, w.goal)}, false
 		}
 	}
+	if handover := r.Rollout.Handover; r.Removing && handover.Failed {
+		return Outcome{CodeFailed, "failed", fmt.Sprintf("%s: not removed: %s", r.Name, handover.Why)}, true
+	}
 	if r.Removing {
 		outcome, ok := heldOutcome(r, source)
 		if !ok {

@@ -113,6 +113,9 @@ func arrived(r swarm.StackRecord) bool {
 }
 
 func (s Snapshot) syncProblem(r swarm.StackRecord, stack Stack) (Problem, bool) {
+	if problem, ok := handoverProblem(r, stack); ok {
+		return problem, true
+	}
 	name := stack.Name
 	switch stack.Sync {
 	case Rolling:

@@ -175,6 +175,13 @@ func (ch *change) allocate(d Decide) error {
 		}
 		put(ch.txn, tableEndpoints, e)
 	}
+	for _, e := range d.Givers {
+		if _, ok := get[swarm.Endpoint](ch.txn, tableEndpoints, string(e.Service)); !ok {
+			return fmt.Errorf("take over from %s: it was removed or renamed: %w", e.Service, ErrStale)
+		}
+		put(ch.txn, tableEndpoints, e)
+		ch.marks.stack(e.Service.Stack())
+	}
 	for _, id := range d.DropEndpoints {
 		if e, ok := get[swarm.Endpoint](ch.txn, tableEndpoints, string(id)); ok {
 			remove(ch.txn, tableEndpoints, e)

@@ -200,6 +200,8 @@ type Decide struct {
 	Undisturbed []swarm.TaskID `cbor:"7,keyasint,omitempty"`
 
 	ServiceRenames []swarm.ServiceRename `cbor:"350,keyasint,omitempty"` // of the rollout that the decision begins
+
+	Givers []swarm.Endpoint `cbor:"370,keyasint,omitempty"` // of other stacks, without what Endpoints take over
 }
 
 // ReportStatus is what agents said of their tasks.

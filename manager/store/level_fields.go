@@ -359,6 +359,10 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[AcceptStack]("Joint"):       swarm.ChangeLevel,
 		fieldOf[swarm.StackRecord]("Joint"): swarm.ChangeLevel,
 		fieldOf[swarm.Hold]("Failed"):       swarm.ChangeLevel,
+		fieldOf[Decide]("Givers"):           swarm.ChangeLevel,
+		fieldOf[swarm.Endpoint]("Withheld"): swarm.ChangeLevel,
+		fieldOf[swarm.Rollout]("Handover"):  swarm.ChangeLevel,
+		fieldOf[swarm.Rollout]("Withdrawn"): swarm.ChangeLevel,
 
 		// These are only in snapshots.
 		fieldOf[meta]("Audits"):                        swarm.VariablesLevel,

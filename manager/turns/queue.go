@@ -84,7 +84,7 @@ func (t *Queue) OnlyWaits(name swarm.StackName) bool { return t.onlyWaiting[name
 
 func leaves(view *store.View, name swarm.StackName) bool {
 	record, _ := view.Stack(name)
-	return record.Leaves()
+	return record.Leaves() && record.Rollout.Handover.Peer == ""
 }
 
 // stacks returns the stacks to reconcile, in order and without duplicates. A stack is included if it

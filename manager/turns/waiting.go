@@ -8,11 +8,13 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// waitingStacks maps the stacks whose rollouts have not begun to the revisions that they wait for.
+// waitingStacks maps the stacks whose rollouts have not begun, or that wait for a handover,
+// to the revisions that they wait for.
 type waitingStacks map[swarm.StackName]swarm.Revision
 
 func (w waitingStacks) track(record swarm.StackRecord) {
-	if delete(w, record.Name); !record.Leaves() && record.Rollout.Phase == swarm.PhaseWaiting {
+	waits := !record.Leaves() && record.Rollout.Phase == swarm.PhaseWaiting
+	if delete(w, record.Name); waits || record.Rollout.Handover.Peer != "" {
 		w[record.Name] = record.Rollout.To.Revision
 	}
 }

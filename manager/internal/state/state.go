@@ -41,7 +41,10 @@ func New(records *store.Store, content *blobs.Blobs, pool allocator.Pool) (*Clus
 	s := &Cluster{
 		Store: records, Allocating: make(Mutex, 1), Admitting: make(Mutex, 1), blobs: content, contents: contents,
 	}
-	s.Placer = placement.New(placement.Config{Store: records, Pool: pool, Claims: s.claimsOf, Accepted: s.AcceptedStacks})
+	s.Placer = placement.New(placement.Config{
+		Store: records, Pool: pool, Claims: s.claimsOf, Accepted: s.AcceptedStacks,
+		Content: func(digest swarm.Digest) (*swarm.Stack, error) { return s.Content(context.Background(), digest) },
+	})
 	return s, nil
 }
 

@@ -1,0 +1,203 @@
+package manager
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// frontend returns a service with the domain, the port and the alias of the given number, or none for 0.
+func frontend(name, monitor string, number int) string {
+	text := fmt.Sprintf("  %s:\n    image: REGISTRY/web:1\n"+
+		"    deploy:\n      restart_policy: {max_attempts: 1, delay: 0s}\n"+
+		"      rollback_config: {order: start-first, monitor: 0s}\n"+
+		"      update_config: {order: start-first, monitor: %s}\n", name, monitor)
+	if number == 0 {
+		return text
+	}
+	return text + fmt.Sprintf("    ports: ['800%d:80']\n    networks: {edge: {aliases: [site%[1]d]}}\n"+
+		"    x-gitswarm: {http: {host: site%[1]d.test, port: 80}}\n", number)
+}
+
+func frontends(services ...string) string {
+	return "networks: {edge: {external: true}}\nservices:\n" + strings.Join(services, "")
+}
+
+// handoverSite deploys shop/web with site 1, and other/web with site 2.
+func handoverSite(t *testing.T) *site {
+	s := newSite(t)
+	s.image("1")
+	node, _ := s.config.Store.View().Node("n1")
+	node.Description.Level = store.Level
+	s.propose(store.Command{PutNode: &node})
+	s.push(map[string]string{
+		"gitswarm.yaml":      "networks: [{name: edge}]\n",
+		"shop/compose.yaml":   frontends(frontend("web", "0s", 1), frontend("side", "0s", 0)),
+		"other/compose.yaml": frontends(frontend("web", "0s", 2)),
+	})
+	s.healthy("shop")
+	s.healthy("other")
+	return s
+}
+
+// serverOfSite returns the service that has the domain and the port of site 1, if there is exactly one.
+func serverOfSite(v *store.View) swarm.ServiceID {
+	var routed []swarm.ServiceID
+	for _, e := range v.Endpoints() {
+		if slices.ContainsFunc(e.Routes, func(r swarm.Route) bool { return slices.Contains(r.Rule.Hosts(), "site1.test") }) {
+			routed = append(routed, e.Service)
+		}
+	}
+	if len(routed) != 1 || !slices.Equal(routed, publishers(v, 8001)) {
+		return ""
+	}
+	return routed[0]
+}
+
+func backendOf(v *store.View, id swarm.ServiceID) (newest swarm.Task) {
+	for _, t := range v.Tasks(id.Stack()) {
+		if t.Service == id && t.Status.State == swarm.TaskHealthy && t.Desired == swarm.DesiredRun && t.Created.After(newest.Created) {
+			newest = t
+		}
+	}
+	return newest
+}
+
+// pushMove pushes a commit, and approves its removals.
+func (s *site) pushMove(files map[string]string) {
+	s.push(files)
+	s.synced()
+	if problem := s.record("shop").Problem; problem != nil && problem.Plan != "" {
+		s.approve(problem.Plan)
+	}
+}
+
+func (s *site) untilMoveFailed() {
+	s.until("the giver's part has failed", func(v *store.View) bool {
+		old, _ := v.Stack("shop")
+		change, _ := v.CommitResult(s.source, old.Head.Revision.Commit())
+		return change.State().Outcome.Failure() && change.Part("shop").State.Outcome.Failure()
+	})
+}
+
+func (s *site) untilServedBy(id swarm.ServiceID) {
+	s.synced()
+	s.healthy(id.Stack())
+	if got := serverOfSite(s.config.Store.View()); got != id {
+		s.Fatalf("the stack is healthy, but %q serves its site instead of %s", got, id)
+	}
+	s.until("all stacks have completed the move", func(v *store.View) bool {
+		return !slices.ContainsFunc(v.Stacks(), func(r swarm.StackRecord) bool { return r.Removing || r.Healthy != r.Accepted })
+	})
+}
+
+func TestASiteMovesOnlyToAProvenReceiver(t *testing.T) {
+	t.Parallel()
+	side, emptied := frontend("side", "0s", 0), frontend("web", "0s", 0)
+	for name, c := range map[string]struct {
+		old      string
+		receiver swarm.ServiceID
+	}{
+		"renamed service":  {frontends(side), "shop/app"},
+		"existing service": {frontends(emptied), "shop/side"},
+		"new stack":        {frontends(emptied, side), "next/web"},
+		"removed service":  {frontends(side), "other/web"},
+		"removed stack":    {"", "next/web"},
+		"swap":             {frontends(frontend("web", "0s", 2), side), "other/web"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, stack := handoverSite(t), c.receiver.Stack()
+			files := func(monitor string) map[string]string {
+				all, receiver := map[string]string{"shop/compose.yaml": c.old}, frontend(c.receiver.Name(), monitor, 1)
+				receiver += "    hostname: for-" + monitor + "\n"
+				if all[string(stack)+"/compose.yaml"] = frontends(receiver); stack == "shop" {
+					all["shop/compose.yaml"] = c.old + receiver
+				}
+				return all
+			}
+			allowed := []swarm.ServiceID{"shop/web"}
+			s.withAgentPaused(func() {
+				s.observe = func(v *store.View) {
+					if id := serverOfSite(v); !slices.Contains(allowed, id) || backendOf(v, id).ID == "" {
+						t.Errorf("at index %d, %q has the site; want one of %v, with a backend", v.Index(), id, allowed)
+					}
+				}
+			})
+			before := backendOf(s.config.Store.View(), c.receiver)
+			s.pushMove(files("1h"))
+			var task swarm.Task
+			s.until("the receiver runs", func(v *store.View) bool {
+				task = backendOf(v, c.receiver)
+				return task.ID != "" && task.ID != before.ID
+			})
+			if e, _ := s.config.Store.View().Endpoint(c.receiver); stack != "shop" && len(e.Withheld) != 1 {
+				t.Errorf("withheld aliases = %v, want site1", e.Withheld)
+			}
+
+			s.lead()
+			s.withAgentPaused(func() { s.crashing = task.Spec })
+			crash := swarm.TaskStatus{State: swarm.TaskFailed, Exit: new(1), Cause: swarm.CauseContent}
+			s.propose(store.Command{ReportStatus: &store.ReportStatus{Tasks: []store.TaskReport{{Task: task.ID, Status: crash}}}})
+			s.untilMoveFailed()
+
+			s.withAgentPaused(func() { allowed = append(allowed, c.receiver) })
+			s.pushMove(files("0s"))
+			s.untilServedBy(c.receiver)
+			if e, _ := s.config.Store.View().Endpoint(c.receiver); slices.Contains(e.Withheld, swarm.Alias{Network: "edge", Name: "site1"}) {
+				t.Error("the receiver did not get the alias")
+			}
+		})
+	}
+}
+
+func TestASiteStaysIfItsReceiverIsRefused(t *testing.T) {
+	t.Parallel()
+	side := frontend("side", "0s", 0)
+	for server, followUp := range map[swarm.ServiceID]map[string]string{
+		"next/web": {"next/compose.yaml": frontends(frontend("web", "0s", 1))},
+		"shop/web":  {"next/compose.yaml": "", "shop/compose.yaml": frontends(frontend("web", "0s", 1), side)},
+	} {
+		t.Run(string(server), func(t *testing.T) {
+			s := handoverSite(t)
+			s.pushMove(map[string]string{"shop/compose.yaml": frontends(frontend("web", "0s", 0), side), "next/compose.yaml": "services: ["})
+			s.untilMoveFailed()
+			if got := serverOfSite(s.config.Store.View()); got != "shop/web" {
+				t.Errorf("%q has the site", got)
+			}
+			s.pushMove(followUp)
+			s.untilServedBy(server)
+		})
+	}
+}
+
+func TestAGiverDoesNotWaitForAReceiverThatNeedsItsHostPort(t *testing.T) {
+	s, side := handoverSite(t), frontend("side", "0s", 0)
+	service := strings.Replace(frontend("web", "0s", 1), "ports: [", "ports: [{target: 81, published: '81', mode: host}, ", 1)
+	s.pushMove(map[string]string{"shop/compose.yaml": frontends(service, side)})
+	s.healthy("shop")
+	s.pushMove(map[string]string{"shop/compose.yaml": frontends(side), "next/compose.yaml": frontends(service)})
+	s.untilServedBy("next/web")
+}
+
+func TestPlanShowsAHandover(t *testing.T) {
+	s := handoverSite(t)
+	s.git(s.repo, "checkout", "-qb", "move")
+	s.push(map[string]string{
+		"shop/compose.yaml":  frontends(frontend("web", "0s", 0), frontend("side", "0s", 0)),
+		"next/compose.yaml": frontends(frontend("web", "0s", 1)),
+	})
+	result, err := s.manager.Plan(t.Context(), control.PlanRequest{Ref: "move", Stack: "next"})
+	must(t, err)
+	var want []string
+	for _, what := range []string{"alias site1", "port 8001/tcp", "site1.test"} {
+		want = append(want, "web takes over "+what+" from shop/web once it is healthy")
+	}
+	if plan := result.Stacks[0]; plan.Problem != nil || !slices.Equal(plan.Waits, want) {
+		t.Errorf("problem %+v, waits %q; want only %q", plan.Problem, plan.Waits, want)
+	}
+}

@@ -1,0 +1,234 @@
+package placement
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/gitswarm/gitswarm/gitsync/compose/routes/overlap"
+	"github.com/gitswarm/gitswarm/manager/claims"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/reconciler"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// A service's endpoint says which claims it serves, and its stack's content says which it wants. A claim that
+// one service no longer wants and another does stays with the giver until the receiver has proven itself. The
+// receiver's decision then changes both endpoints in one Raft log entry. This file finds such moves,
+// handover_wait.go says what a rollout waits for, and handover_endpoints.go carries them out.
+
+// A move pairs a claim that is served with a competing one that another service wants.
+type move struct{ from, to claim }
+
+// handovers finds the moves of one stack in one state.
+type handovers struct {
+	placer   *Placer
+	view     *store.View
+	stack    reconciler.View
+	settings swarm.ClusterSettings
+	others   func() []claim // the routes and ports that other stacks serve
+	err      error          // of the first content that could not be read
+}
+
+func (p *Placer) newHandovers(view *store.View, stack reconciler.View) *handovers {
+	cluster, _ := view.Cluster()
+	others := sync.OnceValue(func() (all []claim) {
+		for _, e := range view.Endpoints() {
+			if e.Service.Stack() != stack.Record.Name {
+				all = append(all, claimsOf(e.Service, e.Routes, e.Ports)...)
+			}
+		}
+		return all
+	})
+	return &handovers{placer: p, view: view, stack: stack, settings: cluster.Settings, others: others}
+}
+
+func (h *handovers) record(name swarm.StackName) swarm.StackRecord {
+	if name == h.stack.Record.Name {
+		return h.stack.Record
+	}
+	record, _ := h.view.Stack(name)
+	return record
+}
+
+func (h *handovers) content(of swarm.Rendered) *swarm.Stack {
+	switch {
+	case of.Content == h.stack.Record.Healthy.Content:
+		return h.stack.Healthy
+	case of.Content == h.stack.Record.Accepted.Content:
+		return h.stack.Accepted
+	case h.placer.content == nil:
+		return nil
+	}
+	stack, err := h.placer.content(of.Content)
+	h.err = cmp.Or(h.err, err)
+	return stack
+}
+
+// next returns the content that a stack is heading for, which is nil if it is being removed.
+func (h *handovers) next(r swarm.StackRecord) *swarm.Stack {
+	planned, isPlanned := h.stack.Planned[r.Name]
+	rollsBack := r.Rollout.Phase == swarm.PhaseRollingBack && r.Rollout.To.Content == r.Accepted.Content
+	switch {
+	case isPlanned:
+		return planned
+	case r.Leaves():
+		return nil
+	case isQuarantined(r, r.Accepted), rollsBack && !r.Rollout.Withdrawn, r.Frozen():
+		return h.content(cmp.Or(r.Healthy, r.Accepted))
+	}
+	return h.content(r.Accepted)
+}
+
+func isQuarantined(r swarm.StackRecord, revision swarm.Rendered) bool {
+	return slices.ContainsFunc(r.Quarantine, func(q swarm.Quarantined) bool { return q.Content == revision.Content })
+}
+
+// isPeer reports whether claims can move between this stack and another. Neither a preview nor a stack of
+// another repository may hold up a deployment.
+func (h *handovers) isPeer(other *swarm.StackRecord) bool {
+	own := &h.stack.Record
+	_, planned := h.stack.Planned[other.Name]
+	related := planned || other.Source == own.Source && other.Preview == nil && own.Preview == nil
+	return related && other.Name != own.Name && h.placer.content != nil && h.placer.store.Speaks(swarm.ChangeLevel)
+}
+
+// wanted returns the claims in a stack's content, which may be nil.
+func (h *handovers) wanted(name swarm.StackName, content *swarm.Stack) (all []claim) {
+	if content == nil {
+		return nil
+	}
+	for i := range content.Services {
+		service := &content.Services[i]
+		id := swarm.NewServiceID(name, service.Name)
+		all = append(all, claimsOf(id, h.settings.Routes(service.Routes), service.Ports)...)
+		for _, attachment := range service.Task.Networks {
+			for _, alias := range attachment.Aliases {
+				network := pendingNetworks{h.view, &store.Decide{}}.resolve(name, attachment.Network)
+				all = append(all, claim{service: id, alias: swarm.Alias{Network: network, Name: alias}})
+			}
+		}
+	}
+	return all
+}
+
+// served returns the claims that a stack has now.
+func (h *handovers) served(r swarm.StackRecord) (all []claim) {
+	for _, e := range h.view.EndpointsOf(r.Name) {
+		all = append(all, claimsOf(e.Service, e.Routes, e.Ports)...)
+	}
+	for _, c := range h.wanted(r.Name, h.content(r.Healthy)) {
+		if !c.isAlias() {
+			continue
+		}
+		if e, exists := h.view.Endpoint(c.service); exists && !slices.Contains(e.Withheld, c.alias) {
+			all = append(all, c)
+		}
+	}
+	return all
+}
+
+// exclusive reports whether two stacks cannot have the claims of a move at the same time.
+func (h *handovers) exclusive(m move) bool {
+	if m.to.host == "" || m.to.host != m.from.host {
+		return m.to.port.Excludes(m.from.port)
+	}
+	holder := []swarm.Endpoint{{Service: m.from.service, Routes: []swarm.Route{m.from.narrowed()}}}
+	own, _ := h.view.Endpoint(m.to.service)
+	_, err := claims.Hosts(m.to.service, []swarm.Route{m.to.narrowed()}, own.Routes, holder, h.view.Grants(), overlap.Hides)
+	return err != nil
+}
+
+// moves pairs the claims that compete.
+func (h *handovers) moves(served []claim, wanted ...claim) (all []move) {
+	for _, to := range wanted {
+		for _, from := range served {
+			if m := (move{from, to}); from.service != to.service && (from.overlaps(to) || h.exclusive(m)) {
+				all = append(all, m)
+			}
+		}
+	}
+	return all
+}
+
+// incoming returns what new claims of this stack would take from its peers.
+func (h *handovers) incoming(added ...claim) (all []move) {
+	for _, c := range added {
+		if !c.isAlias() {
+			all = append(all, h.moves(h.others(), c)...)
+			continue
+		}
+		for _, name := range slices.Sorted(slices.Values(h.placer.occupancy.stacksOn([]swarm.NetworkID{c.alias.Network}))) {
+			_, planned := h.stack.Planned[name]
+			if other := h.record(name); planned || other.Removing || other.Head.Content != other.Healthy.Content {
+				all = append(all, h.moves(h.served(other), c)...)
+			}
+		}
+	}
+	return slices.DeleteFunc(all, func(m move) bool { return !h.isPeer(new(h.record(m.from.service.Stack()))) })
+}
+
+// outgoing returns what peers want of the claims that this stack drops, also in commits that wait or failed.
+func (h *handovers) outgoing(dropped ...claim) (all []move) {
+	if len(dropped) == 0 {
+		return nil
+	}
+	for other := range h.view.EachStack() {
+		atRest := other.Head.Content == other.Healthy.Content && other.Accepted.Content == other.Healthy.Content
+		if atRest || other.Removing || !h.isPeer(other) {
+			continue
+		}
+		wanted := append(h.wanted(other.Name, h.content(other.Head)), h.wanted(other.Name, h.content(other.Accepted))...)
+		all = append(all, h.moves(dropped, except(wanted, h.served(*other))...)...)
+	}
+	return all
+}
+
+// gives reports whether a content of the giver's stack does without the claim, in all of its services.
+func (h *handovers) gives(m move, content *swarm.Stack) bool {
+	keeps := func(c claim) bool {
+		exclusive := h.exclusive(move{c, m.to})
+		c.service = m.from.service
+		return exclusive || c.same(m.from)
+	}
+	return h.err == nil && !slices.ContainsFunc(h.wanted(m.from.service.Stack(), content), keeps)
+}
+
+// offered reports whether another stack is about to give a claim up.
+func (h *handovers) offered(m move) bool { return h.gives(m, h.next(h.record(m.from.service.Stack()))) }
+
+// returns reports whether this stack takes a claim back from a rollout that got it and then failed.
+func (h *handovers) returns(m move) bool {
+	holder, own := h.record(m.from.service.Stack()), h.stack.Record
+	if !rolloutFailed(holder) || !h.gives(m, h.content(holder.Healthy)) {
+		return false
+	}
+	return isRollback(own) || slices.ContainsFunc(h.wanted(own.Name, h.stack.Healthy), m.to.same)
+}
+
+// runs reports whether a service has a replica that is at least in the given state, and is meant to stay.
+func (h *handovers) runs(id swarm.ServiceID, state swarm.TaskState) bool {
+	for t := range h.view.EachTask(id.Stack()) {
+		stays := t.Status.State.Live() && t.Desired <= swarm.DesiredRun
+		if t.Service == id && t.Run == nil && stays && t.Status.State >= state {
+			return true
+		}
+	}
+	return false
+}
+
+// PlanHandovers describes what a stack's accepted revision would take over from other services.
+func (p *Placer) PlanHandovers(view *store.View, stack reconciler.View) (lines []string) {
+	h := p.newHandovers(view, stack)
+	served, wanted := h.served(stack.Record), h.wanted(stack.Record.Name, stack.Accepted)
+	added := except(wanted, served)
+	offered := slices.DeleteFunc(h.incoming(added...), func(m move) bool { return !h.offered(m) })
+	for _, m := range append(h.moves(except(served, wanted), added...), offered...) {
+		if m.from.service.Stack() != stack.Accepted.Was {
+			lines = append(lines, fmt.Sprintf("%s takes over %s from %s once it is healthy", m.to.service.Name(), m.to, m.from.service))
+		}
+	}
+	slices.Sort(lines)
+	return slices.Compact(lines)
+}

@@ -1,0 +1,234 @@
+package placement
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/gitswarm/gitswarm/internal/singlewriter"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/reconciler"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// Handovers returns what a stack waits for because domains, aliases or published ports move.
+func (p *Placer) Handovers(view *store.View, stack reconciler.View) (result reconciler.Handovers, _ error) {
+	record := stack.Record
+	if !record.Removing && record.Accepted.Content == record.Healthy.Content {
+		return result, nil
+	}
+	h := p.newHandovers(view, stack)
+	next := h.next(record)
+	if next == stack.Healthy {
+		return result, nil
+	}
+	served, wanted := h.served(record), h.wanted(record.Name, next)
+	added := except(wanted, served)
+	dropped := slices.DeleteFunc(except(served, wanted), func(c claim) bool { return !h.isActive(c.service) })
+
+	result.Receivers = make(map[string][]string)
+	for _, m := range h.moves(dropped, added...) {
+		giver, _ := stack.Healthy.Service(m.from.service.Name())
+		receiver, _ := next.Service(m.to.service.Name())
+		if !displaces(record.Name, receiver, record.Name, giver) {
+			result.Receivers[giver.Name] = append(result.Receivers[giver.Name], receiver.Name)
+		}
+	}
+	givers := h.awaitedGivers(added)
+	waits := append(h.awaitedReceivers(dropped, wanted, next), givers...)
+	if len(waits) > 0 {
+		failed := slices.IndexFunc(waits, func(w swarm.Handover) bool { return w.Failed })
+		result.Handover = waits[max(failed, 0)]
+		result.Postpones = len(givers) == 0 && !addsResources(stack.Healthy, next)
+	}
+	return result, h.err
+}
+
+// isActive reports whether a service has a replica that runs or may be restarted.
+func (h *handovers) isActive(id swarm.ServiceID) bool {
+	newest := make(map[swarm.Replica]*swarm.Task)
+	for t := range h.view.EachTask(id.Stack()) {
+		if last := newest[t.Replica()]; t.Service == id && t.Run == nil && (last == nil || t.Created.After(last.Created)) {
+			newest[t.Replica()] = t
+		}
+	}
+	for _, t := range newest {
+		if t.Desired <= swarm.DesiredRun {
+			return true
+		}
+	}
+	return h.runs(id, swarm.TaskNew)
+}
+
+// awaitedReceivers returns a wait for each dropped claim that another stack has yet to take.
+func (h *handovers) awaitedReceivers(dropped, wanted []claim, next *swarm.Stack) (waits []swarm.Handover) {
+	if h.stack.Healthy == nil {
+		return nil
+	}
+	moves := h.outgoing(dropped...)
+	for _, m := range moves {
+		if receiver := h.record(m.to.service.Stack()); h.gives(m, next) && !h.goesFirst(receiver, next) {
+			waits = append(waits, h.waitFor(receiver, m))
+		}
+	}
+	for _, c := range dropped {
+		private := c.isAlias() && strings.HasPrefix(string(c.alias.Network), string(c.service.Stack())+"/")
+		taken := slices.ContainsFunc(moves, func(m move) bool { return m.from == c })
+		if private || taken || slices.ContainsFunc(wanted, c.overlaps) {
+			continue
+		}
+		if peer, found := h.unreadablePeer(); found {
+			why := fmt.Sprintf("%s still serves %s, which may be moving to stack %s, whose commit was not accepted", c.service, c, peer.Name)
+			waits = append(waits, swarm.Handover{Peer: peer.Name, Why: why, Failed: headFailed(peer)})
+		}
+		break
+	}
+	return waits
+}
+
+// unreadablePeer returns a stack of the same change whose claims are unknown, because it could not be rendered.
+func (h *handovers) unreadablePeer() (swarm.StackRecord, bool) {
+	own := h.stack.Record
+	changes := h.view.OpenChanges(own.Name)
+	for other := range h.view.EachStack() {
+		if other.Head.Content != "" || other.Problem == nil || other.Removing || !h.isPeer(other) {
+			continue
+		}
+		involved := other.Name == own.Rollout.Handover.Peer
+		for _, change := range changes {
+			part := change.Part(other.Name)
+			involved = involved || part != nil && !part.Removes
+		}
+		if involved {
+			return *other, true
+		}
+	}
+	return swarm.StackRecord{}, false
+}
+
+// awaitedGivers returns a wait for each added claim that another stack still has.
+func (h *handovers) awaitedGivers(added []claim) (waits []swarm.Handover) {
+	own := h.stack.Record
+	for _, m := range h.incoming(except(added, h.wanted(own.Name, h.stack.Healthy))...) {
+		giver := h.record(m.from.service.Stack())
+		switch {
+		case h.returns(m):
+		case h.offered(m):
+			waits = append(waits, h.waitFor(giver, m))
+		case !h.exclusive(m):
+		case giver.Head.Content != "" && h.gives(m, h.content(giver.Head)):
+			waits = append(waits, h.waitFor(giver, m))
+		case !RolloutPending(own): // otherwise the pre-flight checks report the conflict
+			why := fmt.Sprintf("%s still serves %s, and no longer gives it up", m.from.service, m.from)
+			waits = append(waits, swarm.Handover{Peer: giver.Name, Why: why, Failed: true})
+		}
+	}
+	return waits
+}
+
+func (h *handovers) waitFor(peer swarm.StackRecord, m move) swarm.Handover {
+	wait := swarm.Handover{Peer: peer.Name, Failed: h.failed(peer)}
+	reason := fmt.Sprintf("until stack %s is ready for the move to %s", peer.Name, m.to.service)
+	if wait.Failed {
+		reason = fmt.Sprintf("instead of %s, because stack %s failed to deploy", m.to.service, peer.Name)
+	}
+	wait.Why = fmt.Sprintf("%s still serves %s %s", m.from.service, m.from, reason)
+	return wait
+}
+
+// chain returns a stack, the one that it waits for, and so on. It ends before this stack and before a cycle.
+func (h *handovers) chain(name swarm.StackName) (all []swarm.StackRecord) {
+	seen := map[swarm.StackName]bool{"": true, h.stack.Record.Name: true}
+	for !seen[name] {
+		seen[name] = true
+		record := h.record(name)
+		all, name = append(all, record), record.Rollout.Handover.Peer
+	}
+	return all
+}
+
+// failed reports whether a peer cannot do its part. A withdrawn rollout counts only as long as its cause
+// does, or two stacks would keep each other failed.
+func (h *handovers) failed(peer swarm.StackRecord) bool {
+	for _, r := range h.chain(peer.Name) {
+		switch fixUnderWay := r.Problem != nil && !headFailed(r); {
+		case r.Held() && r.Problem.Hold.Failed:
+			return r.Problem.Hold.After != h.stack.Record.Name
+		case r.Removing, fixUnderWay:
+			return false
+		case !rolloutFailed(r):
+			return headFailed(r) && r.Accepted.Content == r.Healthy.Content
+		case !r.Rollout.Withdrawn:
+			return true
+		}
+	}
+	return false
+}
+
+func headFailed(r swarm.StackRecord) bool {
+	final := []swarm.ProblemKind{swarm.ProblemLoad, swarm.ProblemPolicy, swarm.ProblemQuarantine, swarm.ProblemBuildFailed}
+	return r.Problem != nil && slices.Contains(final, r.Problem.Kind) || isQuarantined(r, r.Head)
+}
+
+func rolloutFailed(r swarm.StackRecord) bool {
+	failed := []swarm.Phase{swarm.PhaseFailed, swarm.PhasePaused, swarm.PhaseRollingBack, swarm.PhaseRolledBack}
+	return isQuarantined(r, r.Accepted) || r.Rollout.To.Content == r.Accepted.Content && slices.Contains(failed, r.Rollout.Phase)
+}
+
+// goesFirst reports whether a receiver cannot start until this stack has reached its next content.
+func (h *handovers) goesFirst(receiver swarm.StackRecord, next *swarm.Stack) bool {
+	name := h.stack.Record.Name
+	seen := make(map[swarm.StackName]bool)
+	for r := receiver; r.Held() && !seen[r.Name]; r = h.record(r.Problem.Hold.After) {
+		if seen[r.Name] = true; r.Problem.Hold.After == name {
+			return true
+		}
+	}
+	content := h.content(receiver.Accepted)
+	if content == nil || rolloutFailed(receiver) {
+		return false
+	}
+	for _, old := range h.stack.Healthy.Services {
+		kept, _ := next.Service(old.Name)
+		for _, service := range content.Services {
+			if displaces(receiver.Name, service, name, old) && !displaces(receiver.Name, service, name, kept) {
+				return true
+			}
+		}
+	}
+	return slices.ContainsFunc(content.Networks, func(n swarm.Network) bool {
+		sameSubnet := func(old swarm.Network) bool { return old.Subnet == n.Subnet }
+		return n.Subnet != "" && slices.ContainsFunc(h.stack.Healthy.Networks, sameSubnet)
+	})
+}
+
+// displaces reports whether a service needs the data, a host-mode port or a fixed address of an old one.
+func displaces(stack swarm.StackName, service swarm.Service, oldStack swarm.StackName, old swarm.Service) bool {
+	singleWriters := singlewriter.Required(&service) && singlewriter.Required(&old)
+	return anyPair(service.Task.HostPorts, slices.Concat(old.Ports, old.Task.HostPorts), swarm.Port.Excludes) ||
+		anyPair(service.Ports, old.Task.HostPorts, swarm.Port.Excludes) ||
+		singleWriters && anyPair(service.Task.Mounts, old.Task.Mounts, func(a, b swarm.Mount) bool {
+			return a.WrittenData(stack) != "" && a.WrittenData(stack) == b.WrittenData(oldStack)
+		}) ||
+		anyPair(service.Task.Networks, old.Task.Networks, func(a, b swarm.Attachment) bool {
+			return a.Address != "" && a.Address == b.Address
+		})
+}
+
+func anyPair[T any](first, second []T, match func(a, b T) bool) bool {
+	return slices.ContainsFunc(first, func(a T) bool {
+		return slices.ContainsFunc(second, func(b T) bool { return match(a, b) })
+	})
+}
+
+// addsResources reports whether the next content has a new network or volume, which a receiver may need.
+func addsResources(healthy, next *swarm.Stack) bool {
+	if healthy == nil || next == nil {
+		return false
+	}
+	return slices.ContainsFunc(next.Networks, func(n swarm.Network) bool {
+		return !slices.ContainsFunc(healthy.Networks, func(old swarm.Network) bool { return old.Name == n.Name && old.KnownAs == n.KnownAs })
+	}) || slices.ContainsFunc(next.Volumes, func(v swarm.Volume) bool {
+		return !slices.ContainsFunc(healthy.Volumes, func(old swarm.Volume) bool { return old.Name == v.Name })
+	})
+}
