@@ -200,7 +200,8 @@ func (s *Server) configure(ctx context.Context, in *struct{ Body configureBody }
 	if r.HistoryRetention != "" {
 		retention, err := duration.Parse(r.HistoryRetention, 24*time.Hour)
 		if err != nil {
-			return nil, Invalid("history retention: "+err.Error(), "gitswarm cluster set --history-retention 90d")
+			return nil, Invalid(fmt.Sprintf("invalid history retention %q: must be at least 1d", r.HistoryRetention),
+				"gitswarm cluster set --history-retention 90d")
 		}
 		change.HistoryRetention = &retention
 	}
