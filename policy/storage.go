@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"slices"
@@ -40,16 +41,37 @@ func (s Storage) name(stack swarm.StackName, mount swarm.Mount) swarm.VolumeID {
 }
 
 // HiddenData returns the ways in which a change would cut services off from their data, sorted.
-func HiddenData(before, after *swarm.Stack, storage Storage) []string {
+func HiddenData(before, after *swarm.Stack, storage Storage) (why []string) {
+	for _, risk := range StorageRisks(before, after, storage) {
+		why = append(why, risk.Text)
+	}
+	return why
+}
+
+// riskTo returns a risk to the volume or host directory of a service's mount.
+func riskTo(code swarm.RiskCode, stack swarm.StackName, service string, mount swarm.Mount, text string) swarm.Risk {
+	data := path.Clean(mount.Source)
+	if mount.Kind == swarm.MountVolume {
+		data = string(swarm.NewVolumeID(stack, mount.Source))
+	}
+	return swarm.Risk{Code: code, Stack: stack, Service: service, Data: data, Text: text}
+}
+
+// StorageRisks is HiddenData with typed results.
+func StorageRisks(before, after *swarm.Stack, storage Storage) []swarm.Risk {
 	if before == nil || after == nil {
 		return nil
 	}
 	before, after = before.WithoutPreStart(), after.WithoutPreStart()
-	var why []string
+	var why []swarm.Risk
 	for _, old := range before.Services {
 		now, stays := after.Service(old.Name)
 		for _, mount := range old.Task.Mounts {
-			if mount.Kind != swarm.MountVolume || mount.Source == "" || mount.ReadOnly || (stays && shows(now, mount) && !covers(now, mount)) || (!stays && (kept(after, mount) || storage.Continued(mount))) {
+			writesVolume := mount.Kind == swarm.MountVolume && mount.Source != "" && !mount.ReadOnly
+			if unchanged := stays && shows(now, mount) && !covers(now, mount); !writesVolume || unchanged {
+				continue
+			}
+			if !stays && (kept(after, mount) || storage.Continued(mount)) {
 				continue
 			}
 			id, node := storage.name(before.Name, mount), storage.Where(swarm.NewVolumeID(before.Name, mount.Source))
@@ -63,7 +85,7 @@ func HiddenData(before, after *swarm.Stack, storage Storage) []string {
 			if !stays {
 				text = fmt.Sprintf("service %s is removed, and no other service mounts its volume %s on %s", old.Name, id, node)
 			}
-			why = append(why, text)
+			why = append(why, riskTo(swarm.RiskHiddenData, before.Name, old.Name, mount, text))
 		}
 		if stays {
 			why = append(why, replaced(before.Name, old, now)...)
@@ -76,12 +98,13 @@ func HiddenData(before, after *swarm.Stack, storage Storage) []string {
 		default:
 			for _, mount := range databaseDirectories(old) {
 				if !mountsDirectory(after, mount) && !storage.Continued(mount) {
-					why = append(why, fmt.Sprintf("service %s is removed, and no other service mounts its host directory %s", old.Name, mount.Source))
+					text := fmt.Sprintf("service %s is removed, and no other service mounts its host directory %s", old.Name, mount.Source)
+					why = append(why, riskTo(swarm.RiskHiddenData, before.Name, old.Name, mount, text))
 				}
 			}
 		}
 	}
-	slices.Sort(why)
+	slices.SortFunc(why, func(a, b swarm.Risk) int { return cmp.Compare(a.Text, b.Text) })
 	return slices.Compact(why)
 }
 
@@ -101,7 +124,7 @@ func mountsDirectory(stack *swarm.Stack, mount swarm.Mount) bool {
 
 // hiddenDirectories reports which host directories a single-writer service would no longer find. Merely
 // dropping a bind mount counts only where the image keeps data, because many hold source code or logs.
-func (s Storage) hiddenDirectories(stack swarm.StackName, after *swarm.Stack, old, now swarm.Service) (why []string) {
+func (s Storage) hiddenDirectories(stack swarm.StackName, after *swarm.Stack, old, now swarm.Service) (why []swarm.Risk) {
 	for _, mount := range old.DataDirectories() {
 		dir := path.Clean(mount.Source)
 		at := slices.IndexFunc(now.Task.Mounts, func(m swarm.Mount) bool { return path.Clean(m.Target) == path.Clean(mount.Target) })
@@ -110,7 +133,8 @@ func (s Storage) hiddenDirectories(stack swarm.StackName, after *swarm.Stack, ol
 		case at >= 0 && mount.WorkTree && slices.ContainsFunc(Inherited(old, now), func(m swarm.Mount) bool { return m.Target == mount.Target }):
 		case at >= 0 && s.becomesVolume(after, mount, now.Task.Mounts[at]):
 		case at >= 0 || slices.Contains(old.DataPaths(), mount.Target):
-			why = append(why, fmt.Sprintf("%s would start without its data, which remains in the host directory %s: %s", old.Name, dir, s.instead(stack, now, mount.Target)))
+			text := fmt.Sprintf("%s would start without its data, which remains in the host directory %s: %s", old.Name, dir, s.instead(stack, now, mount.Target))
+			why = append(why, riskTo(swarm.RiskHiddenData, stack, old.Name, mount, text))
 		}
 	}
 	return why
@@ -229,8 +253,8 @@ func (s Storage) instead(stack swarm.StackName, service swarm.Service, target st
 }
 
 // replaced says which folders of the repository, with content, become volumes.
-func replaced(stack swarm.StackName, old, now swarm.Service) []string {
-	var why []string
+func replaced(stack swarm.StackName, old, now swarm.Service) []swarm.Risk {
+	var why []swarm.Risk
 	for _, mount := range now.Task.Mounts {
 		if mount.Kind != swarm.MountVolume || mount.Source == "" || shows(old, mount) {
 			continue
@@ -240,11 +264,13 @@ func replaced(stack swarm.StackName, old, now swarm.Service) []string {
 			return f.Kind == swarm.FileDirectory && f.Target == mount.Target || f.Kind == swarm.FileRepo && below(f.Target, mount.Target) && !placeholder
 		})
 		if held >= 0 && old.Task.Files[held].Kind == swarm.FileDirectory {
-			why = append(why, fmt.Sprintf("%s currently has %s from the repository at %s, which volume %s would replace; the volume starts with a copy of that directory only if the container wrote there",
-				old.Name, old.Task.Files[held].Name, mount.Target, swarm.NewVolumeID(stack, mount.Source)))
+			text := fmt.Sprintf("%s currently has %s from the repository at %s, which volume %s would replace; the volume starts with a copy of that directory only if the container wrote there",
+				old.Name, old.Task.Files[held].Name, mount.Target, swarm.NewVolumeID(stack, mount.Source))
+			why = append(why, riskTo(swarm.RiskReplacedFiles, stack, old.Name, mount, text))
 		} else if held >= 0 {
-			why = append(why, fmt.Sprintf("%s currently has %s from the repository at %s, which volume %s would replace; files that its container wrote there will be copied into the volume",
-				old.Name, path.Base(old.Task.Files[held].Name), mount.Target, swarm.NewVolumeID(stack, mount.Source)))
+			text := fmt.Sprintf("%s currently has %s from the repository at %s, which volume %s would replace; files that its container wrote there will be copied into the volume",
+				old.Name, path.Base(old.Task.Files[held].Name), mount.Target, swarm.NewVolumeID(stack, mount.Source))
+			why = append(why, riskTo(swarm.RiskReplacedFiles, stack, old.Name, mount, text))
 		}
 	}
 	return why
@@ -252,8 +278,8 @@ func replaced(stack swarm.StackName, old, now swarm.Service) []string {
 
 // joined says which volumes a service gets that others write as well: what it has
 // written itself can't simply take their place.
-func (s Storage) joined(after *swarm.Stack, old, now swarm.Service) []string {
-	var why []string
+func (s Storage) joined(after *swarm.Stack, old, now swarm.Service) []swarm.Risk {
+	var why []swarm.Risk
 	for _, mount := range Inherited(old, now) {
 		id := s.name(after.Name, mount)
 		writer := ""
@@ -270,8 +296,9 @@ func (s Storage) joined(after *swarm.Stack, old, now swarm.Service) []string {
 			}
 		}
 		if writer != "" {
-			why = append(why, fmt.Sprintf("%s would mount volume %s at %s, which %s can also write to: if both have a file with the same name, only the newer one is kept, and nothing may be copied into a volume that already holds data",
-				now.Name, id, mount.Target, writer))
+			text := fmt.Sprintf("%s would mount volume %s at %s, which %s can also write to: if both have a file with the same name, only the newer one is kept, and nothing may be copied into a volume that already holds data",
+				now.Name, id, mount.Target, writer)
+			why = append(why, riskTo(swarm.RiskMergedData, after.Name, old.Name, mount, text))
 		}
 	}
 	return why

@@ -11,3 +11,29 @@ type Risk struct {
 
 // RiskCode identifies a kind of risk.
 type RiskCode string
+
+// The kinds of risks. They are stored, and plan IDs are derived from them.
+const (
+	RiskHiddenData       RiskCode = "hidden-data"       // a service loses sight of its volume or host directory
+	RiskReplacedFiles    RiskCode = "replaced-files"    // a volume replaces files from the repository
+	RiskMergedData       RiskCode = "merged-data"       // a container's files go into a volume that others write
+	RiskOtherNode        RiskCode = "other-node"        // a service may start away from its host directory
+	RiskDisplacedData    RiskCode = "displaced-data"    // another stack takes the data that a new service may expect
+	RiskDroppedTakeover  RiskCode = "dropped-takeover"  // a volume that was given up is no longer taken over
+	RiskSecondWriter     RiskCode = "second-writer"     // services of two stacks write the same data
+	RiskUndeclaredRename RiskCode = "undeclared-rename" // a new stack starts empty beside the data of a former one
+	RiskRemovedService   RiskCode = "removed-service"
+	RiskRemovedStack     RiskCode = "removed-stack"
+	RiskAbandonedData    RiskCode = "abandoned-data" // of a removed stack
+	RiskDeletedKeys      RiskCode = "deleted-keys"   // of a removed stack
+	RiskFirstDeployment  RiskCode = "first-deployment"
+	RiskNewLocation      RiskCode = "new-location" // no stack next to a new one has been approved
+	RiskUpgrade          RiskCode = "upgrade"      // another version of gitswarm judged the same files
+	RiskSameChange       RiskCode = "same-change"  // the stack changes together with one that has a risk
+)
+
+// Same reports whether two risks differ at most in their text.
+func (r Risk) Same(other Risk) bool {
+	r.Text = other.Text
+	return r == other
+}
