@@ -1,0 +1,176 @@
+package guard
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
+	"github.com/gitswarm/gitswarm/policy"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+const revert = "revert the change to keep using the data"
+
+// CheckData returns the ways in which a change would separate services from their data.
+func (k Cluster) CheckData(c Change) []Question {
+	return slices.Concat(k.hiddenData(c), k.strandedDirectories(c), k.displacedData(c), k.droppedTakeovers(c),
+		k.forgottenDirectories(c), k.undeclaredRenames(c))
+}
+
+func (k Cluster) hiddenData(c Change) (found []Question) {
+	for _, risk := range policy.StorageRisks(c.Running, cmp.Or(c.Mounted, c.Next), policy.Storage{
+		Where:     k.HoldsData,
+		Continued: func(mount swarm.Mount) bool { return k.continues(c, mount) },
+		WorkTree:  c.WorkTree,
+		Names:     k.VolumeNames(),
+		Deployed:  c.Healthy != nil,
+	}) {
+		found = append(found, Question{risk, revert})
+	}
+	return found
+}
+
+// continues reports whether removing a service leaves no service looking for the data of one of its
+// mounts. That is so if an arriving writer of another stack takes it over. It is also so in a rollback
+// that adds no service in its place: the newest commit still has the service.
+func (k Cluster) continues(c Change, mount swarm.Mount) bool {
+	samePath := func(m swarm.Mount) bool { return m.Target == mount.Target }
+	if c.Rollback {
+		replaces := func(w Writer) bool { return slices.ContainsFunc(w.Spec.Mounts, samePath) }
+		return !slices.ContainsFunc(NewWriters(c.Before, c.Next), replaces)
+	}
+	return slices.ContainsFunc(k.Future().arriving, func(w Writer) bool {
+		return w.Stack != c.Stack && slices.ContainsFunc(w.Spec.Mounts, func(m swarm.Mount) bool {
+			return samePath(m) && m.WrittenData(w.Stack) == mount.WrittenData(c.Stack) && m.Subpath == mount.Subpath
+		})
+	})
+}
+
+// strandedDirectories finds the services that take over a host directory from another stack, and may not
+// start on its node. Within a stack, the scheduler follows the former service.
+func (k Cluster) strandedDirectories(c Change) (found []Question) {
+	for _, w := range NewWriters(c.Healthy, c.Next) {
+		for _, mount := range w.Service.DataDirectories() {
+			same := func(m swarm.Mount) bool { return m.Source == mount.Source }
+			for _, former := range k.Future().leaving {
+				if !w.follows(former) || !slices.ContainsFunc(former.Service.DataDirectories(), same) {
+					continue
+				}
+				home := k.home(former)
+				if home == "" || !slices.ContainsFunc(k.fitting(w), func(id swarm.NodeID) bool { return id != home }) {
+					continue
+				}
+				node := cmp.Or(k.node(home).Description.Hostname, string(home))
+				found = append(found, Question{c.risk(swarm.RiskOtherNode, w.Service.Name, mount.Source,
+					"%s may start on another node than %s, which has the data of %s in the host directory %s",
+					w.Service.Name, node, former.ID(), mount.Source), "add the constraint node.hostname == " + node})
+			}
+		}
+	}
+	return found
+}
+
+// home returns a node on which a writer has been healthy, or "".
+func (k Cluster) home(w Writer) swarm.NodeID {
+	for _, task := range k.Tasks(w.Stack) {
+		if task.Service == w.ID() && !task.Status.Healthy.IsZero() {
+			return task.Node
+		}
+	}
+	return ""
+}
+
+// displacedData finds the removed services whose successor is unclear: a service with another name takes
+// over the volume in another stack, while a new service in its own stack starts without it.
+func (k Cluster) displacedData(c Change) (found []Question) {
+	for _, former := range AbandonedWriters(c.Before, c.Next) {
+		at := slices.IndexFunc(c.Next.Services, func(s swarm.Service) bool {
+			_, existed := c.Before.Service(s.Name)
+			return !existed && slices.ContainsFunc(s.Task.Mounts, func(m swarm.Mount) bool { return former.MayKeepDataAt(m.Target) })
+		})
+		if _, stays := c.Next.Service(former.Service.Name); stays || at < 0 {
+			continue
+		}
+		for _, heir := range k.Future().arriving {
+			if shared := heir.Shared(former.Writer); len(shared) > 0 && heir.Service.Name != former.Service.Name {
+				service, data := c.Next.Services[at].Name, shared[0].WrittenData(heir.Stack)
+				found = append(found, Question{c.risk(swarm.RiskDisplacedData, service, data,
+					"%s would start without the data of %s in %s, which %s takes over",
+					service, former.Service.Name, k.shown(swarm.VolumeID(data)), heir.ID()), revert})
+			}
+		}
+	}
+	return found
+}
+
+func (k Cluster) droppedTakeovers(c Change) (found []Question) {
+	for _, id := range c.Dropped {
+		if k.names().Owner(id) != c.Stack {
+			found = append(found, Question{c.risk(swarm.RiskDroppedTakeover, "", string(id),
+				"no service would use the data in %s, which an earlier commit of this stack was approved to take over",
+				k.shown(id)), "put x-gitswarm.was back to keep using the data"})
+		}
+	}
+	return found
+}
+
+// forgottenDirectories finds the databases that a rollback or retry brings back, and that may not find
+// their host directory. Only their tasks tell on which node that is, and those went with the service.
+func (k Cluster) forgottenDirectories(c Change) (found []Question) {
+	if !c.Switch {
+		return nil
+	}
+	for _, w := range NewWriters(c.Before, c.Next) {
+		dirs := w.Service.DataDirectories()
+		if len(dirs) == 0 || len(w.Service.DataPaths()) == 0 || Writes(c.Before, dirs[0].WrittenData(w.Stack)) {
+			continue
+		}
+		known := slices.ContainsFunc(k.Tasks(w.Stack), func(t swarm.Task) bool { return t.Service == w.ID() && t.Node != "" })
+		if !known && len(k.fitting(w)) > 1 {
+			found = append(found, Question{Risk: c.risk(swarm.RiskOtherNode, w.Service.Name, dirs[0].Source,
+				"%s may start on a node that does not have its data in the host directory %s", w.Service.Name, dirs[0].Source)})
+		}
+	}
+	return found
+}
+
+// undeclaredRenames finds signs that a new stack is a removed one under another name. Its volumes would
+// start empty, and the former ones would be deleted. A stack that returns to git finds those that it left.
+func (k Cluster) undeclaredRenames(c Change) (found []Question) {
+	for _, volume := range c.Next.Volumes {
+		hasOrigin := volume.External || volume.ID != "" || volume.Was != ""
+		id := swarm.NewVolumeID(c.Stack, volume.Name)
+		restored := func(v swarm.KeptVolume) bool { return v.ID == id && v.Current() && !v.Asked }
+		if !c.New || hasOrigin || slices.ContainsFunc(k.Volumes(), restored) {
+			continue
+		}
+		if orphan, node := k.orphanNamed(c, volume.Name); orphan != "" {
+			was := k.names().Owner(orphan)
+			risk := c.risk(swarm.RiskUndeclaredRename, "", string(orphan),
+				"this new stack would start with an empty volume %s, while removed stack %s leaves data in volume %s on %s",
+				volume.Name, was, k.shown(orphan), node)
+			found = append(found, Question{risk, fmt.Sprintf("if this is a rename, add `x-gitswarm: {was: %s}` "+
+				"to the Compose file to keep the data, or `name: %[1]s` to keep the name too", was)})
+		}
+	}
+	return found
+}
+
+// orphanNamed returns a volume with the given name that a removed stack leaves behind, and its node.
+func (k Cluster) orphanNamed(c Change, name string) (swarm.VolumeID, string) {
+	names := k.names()
+	for _, volume := range k.Volumes() {
+		stack := names.Owner(volume.ID)
+		removed := !volume.Orphan.IsZero() || slices.Contains(k.Removed, stack)
+		namesake := stack != c.Stack && names.Of(volume.ID) == swarm.NewVolumeID(stack, name)
+		exists := volume.Dropped.IsZero() && !volume.Moved() && !volume.Asked
+		if !removed || !namesake || !exists || ownership.Owns(c.Next, volume.ID) {
+			continue
+		}
+		if node := k.HoldsData(volume.ID); node != "" {
+			return volume.ID, node
+		}
+	}
+	return "", ""
+}

@@ -1,0 +1,60 @@
+package guard
+
+import (
+	"slices"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// Future has the writers of all stacks as they would be after a change.
+type Future struct {
+	all      []Writer
+	arriving []Writer // with only the mounts that their stack's healthy revision does not write
+	leaving  []Writer // of healthy revisions, with only the mounts whose data the stack stops writing
+}
+
+// Add adds a stack that will run next. Its newest definition may be held; it is nil if that is removed
+// or cannot be loaded.
+func (f *Future) Add(healthy, next, newest *swarm.Stack) {
+	f.all = append(f.all, WritersOf(next)...)
+	if healthy != next {
+		f.arriving = append(f.arriving, NewWriters(healthy, next)...)
+	}
+	if healthy != newest {
+		f.leaving = append(f.leaving, AbandonedWriters(healthy, newest)...)
+	}
+}
+
+// awaited returns the other stacks that must give up data before a writer can start.
+func (f Future) awaited(w Writer) (stacks []swarm.StackName) {
+	for _, former := range f.leaving {
+		if w.follows(former) {
+			stacks = append(stacks, former.Stack)
+		}
+	}
+	return stacks
+}
+
+// circle returns a stack that a writer waits for and that waits for the writer's own stack, or "".
+// Neither rollout could ever begin.
+func (f Future) circle(w Writer) swarm.StackName {
+	for _, first := range f.awaited(w) {
+		reached := []swarm.StackName{first}
+		for i := 0; i < len(reached); i++ {
+			for _, next := range f.arriving {
+				if next.Stack == reached[i] {
+					reached = append(reached, slices.DeleteFunc(f.awaited(next), func(s swarm.StackName) bool { return slices.Contains(reached, s) })...)
+				}
+			}
+		}
+		if slices.Contains(reached, w.Stack) {
+			return first
+		}
+	}
+	return ""
+}
+
+// Reserve adds the writers that a stack gains when its pending plan is approved, which must remain possible.
+func (f *Future) Reserve(next, pending *swarm.Stack) {
+	f.all = append(f.all, NewWriters(next, pending)...)
+}

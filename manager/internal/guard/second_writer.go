@@ -1,0 +1,66 @@
+package guard
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// CheckWriters refuses a service that would run on the data of another stack's instance of the same
+// application. If its image does not declare that data, only a rollback or retry has a risk: a commit
+// may mean to share the volume.
+func (k Cluster) CheckWriters(c Change) (risks []swarm.Risk, _ *Refusal) {
+	for _, w := range NewWriters(c.Before, c.Next) {
+		for _, other := range k.Future().all {
+			if other.Stack == w.Stack || other.Stack == c.Next.Was || other.Stack == c.Former {
+				continue
+			}
+			more, refusal := k.checkPair(c, w, other)
+			if refusal != nil {
+				return nil, refusal
+			}
+			risks = append(risks, more...)
+		}
+		if other := k.Future().circle(w); other != "" {
+			return nil, &Refusal{Text: fmt.Sprintf("%s takes over data from stack %s, which in turn waits for data from this stack; "+
+				"move the services in separate commits, and let each finish before the next", w.Service.Name, other)}
+		}
+	}
+	return risks, nil
+}
+
+func (k Cluster) checkPair(c Change, w, other Writer) (risks []swarm.Risk, _ *Refusal) {
+	for _, mount := range w.Shared(other.Writer) {
+		derived := (w.Service.Build != nil || other.Service.Build != nil) && other.MayKeepDataAt(mount.Target)
+		same, data := derived || w.SameApplication(other.Writer), "volume "+k.shown(swarm.NewVolumeID(w.Stack, mount.Source))
+		remedy := "remove one of them, mount the volume read-only, or set x-gitswarm.overlap if both can write it safely"
+		if mount.Kind != swarm.MountVolume { // if both are yet to be placed, the node that gets both checks this itself
+			same, data = w.SameApplication(other.Writer) && k.mayMeet(w, other), "the host directory "+mount.Source
+			remedy += "; if each has its own directory, constrain them to different nodes"
+		}
+		risk := c.risk(swarm.RiskSecondWriter, w.Service.Name, mount.WrittenData(w.Stack)+" "+string(other.ID()),
+			"%s would write %s while %s does too", w.Service.Name, data, other.ID())
+		switch {
+		case !same:
+		case slices.Contains(w.Service.DataPaths(), mount.Target):
+			return nil, &Refusal{w.Service.Name, risk.Text + ", which corrupts a database; " + remedy}
+		case c.Switch:
+			risks = append(risks, risk)
+		}
+	}
+	return risks, nil
+}
+
+// mayMeet reports whether a writer may be placed where another one runs, or both have only one node between them.
+func (k Cluster) mayMeet(w, other Writer) bool {
+	return len(k.fitting(w, other)) == 1 || slices.ContainsFunc(k.Tasks(other.Stack), func(t swarm.Task) bool {
+		runs := t.Service == other.ID() && t.Node != "" && t.Status.State.Live()
+		return runs && w.Service.Fits(new(k.node(t.Node)))
+	})
+}
+
+// follows reports whether a writer shares data with a writer of another stack.
+func (w Writer) follows(former Writer) bool {
+	return former.Stack != w.Stack && len(w.Shared(former.Writer)) > 0
+}
