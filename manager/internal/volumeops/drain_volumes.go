@@ -14,6 +14,7 @@ import (
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/manager/volumes"
+	"github.com/gitswarm/gitswarm/reconciler"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -31,6 +32,7 @@ const planMeasureTimeout = 5 * time.Second
 
 // PlanDrainMoves describes the moves that a drain of a node would start. It also returns the stops,
 // from MustStop, that these moves would not avoid. The nodes in avoid are no destinations.
+// A stop begins with the name of its replica; the reason after that is never read.
 func (c *Controller) PlanDrainMoves(ctx context.Context, node swarm.NodeID, avoid []swarm.NodeID, stops []string) (moves, remaining []string) {
 	view := c.store.View()
 	remaining = slices.Clone(stops)
@@ -59,19 +61,25 @@ func (c *Controller) PlanDrainMoves(ctx context.Context, node swarm.NodeID, avoi
 			moves = append(moves, strings.Join(shownNames(view, move.volumes), " and ")+" to "+state.Hostname(view, move.to))
 		}
 		for _, task := range c.state.MountedOn(view, node, move.volumes) {
-			replica := fmt.Sprintf("%s/%s: its volume ", task.Service.Stack(), swarm.SlotName(task.Service.Name(), task.Slot))
+			replica := fmt.Sprintf("%s/%s: ", task.Service.Stack(), swarm.SlotName(task.Service.Name(), task.Slot))
 			switch at := slices.IndexFunc(remaining, func(stop string) bool { return strings.HasPrefix(stop, replica) }); {
-			case at < 0:
+			case at < 0, c.isLeftover(ctx, view, task):
 			case move.err == nil:
 				remaining = slices.Delete(remaining, at, at+1)
 			case errors.Is(move.err, errGathers):
-				remaining[at] = replica + "stays on this node, because " + move.err.Error()
+				remaining[at] = replica + "its volume stays on this node, because " + move.err.Error()
 			case refused[move.volumes[0]] != nil:
 				remaining[at] += ", and " + refused[move.volumes[0]].Error()
 			}
 		}
 	}
 	return moves, remaining
+}
+
+// isLeftover reports whether a task is not restarted anywhere, because its replica's newer revision failed.
+func (c *Controller) isLeftover(ctx context.Context, view *store.View, task swarm.Task) bool {
+	stack, err := c.state.Viewer(ctx, view)(task.Service.Stack())
+	return err == nil && slices.Contains(reconciler.Leftovers(stack, c.store.Now()), task.ID)
 }
 
 // MoveVolumesOff starts moving the volumes of a node's services to other nodes, and returns a line
