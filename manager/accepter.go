@@ -116,6 +116,9 @@ func (a *accepter) nextRetry(source swarm.SourceID) time.Time {
 		if record.Source == source && record.Problem != nil && (record.Problem.Kind == swarm.ProblemWaiting || a.caches[source].lacksSubmodule(record)) {
 			waiting = append(waiting, *record.Problem)
 		}
+		if record.Source == source && pendingPlan(record) != "" && record.Transfer != nil { // the former owner may change
+			waiting = append(waiting, *record.Problem)
+		}
 	}
 	if a.unreadable[source] != "" { // another source may release the stack's name, or a node may gain support for encryption
 		src, _ := a.store.View().Source(source)

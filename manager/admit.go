@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -35,16 +37,22 @@ type proposal struct {
 	kept     int                      // stacks that the source has afterwards
 	unread   []swarm.StackName        // new stacks that cannot be loaded
 	renamed  map[swarm.StackName]bool // former names, whose pending commits it replaces
-	reopened map[string]bool          // pending plans that it replaces
+
+	superseded planSet      // pending plans whose stacks it judges again
+	beside     []*candidate // of another proposal; the networks and volumes that they use must stay
+	consent    consent
 
 	// setAside is optional. It takes out the candidates that turn out to be unchanged.
 	setAside func(context.Context) error
 
 	// The checks fill these in, and the problems of the candidates.
-	moved      bool           // the source's branch or path differs from what was last read
-	keptStacks []keptStack    // taken out of removed, because other stacks need them
-	asked      *swarm.Problem // the approval that the removed stacks wait for
-	removals   swarm.Removal  // what is removed without approval
+	moved      bool          // the source's branch or path differs from what was last read
+	keptStacks []keptStack   // taken out of removed, because other stacks need them
+	removals   swarm.Removal // what is removed without approval
+
+	asked     map[swarm.StackName]*swarm.Problem // the approval that each removed stack waits for
+	approved  []swarm.Risk                       // by the ID that came with a repeated request
+	successor []store.AcceptStack                // replaces a pending plan that has new risks
 }
 
 // A check is one step of admission. It records its verdict in the proposal, and returns an error only
@@ -68,7 +76,7 @@ func checks() []check {
 		(*renderer).guardData,
 		(*renderer).guardRemovals,
 		// Approval.
-		(*renderer).holdTogether,
+		(*renderer).requireApproval,
 	}
 }
 
@@ -94,9 +102,6 @@ func (*renderer) setAsideUnchanged(ctx context.Context, p *proposal) error {
 
 // judge runs a proposal through admission.
 func (r *renderer) judge(ctx context.Context, p *proposal) error {
-	for _, c := range p.candidates {
-		c.removed = p.removed
-	}
 	for _, record := range p.removed {
 		stack, err := r.content(ctx, record.Accepted.Content)
 		if err != nil {
@@ -139,6 +144,19 @@ func (r *renderer) write(ctx context.Context, p *proposal, command store.Command
 	if err := r.joinStacks(ctx, view, command.AcceptStacks); err != nil {
 		return err
 	}
+	if accept := command.AcceptStacks; accept != nil && !r.store.Speaks(swarm.ChangeLevel) {
+		for i, s := range accept.Stacks {
+			if s.Problem != nil {
+				older := *s.Problem
+				older.Risks, older.Promised, older.Superseded = nil, nil, false
+				accept.Stacks[i].Problem = &older
+			}
+		}
+	}
+	if len(p.approved) > 0 {
+		command.Change = cmp.Or(command.Change, &changelog.Request{})
+		command.Change.Plan, command.Change.Risks = p.consent.plan, p.approved
+	}
 	_, err := r.store.Propose(ctx, r.store.Recorded(command))
 	return err
 }
@@ -167,6 +185,9 @@ func (p *proposal) rejected(summary string) error {
 			refused = append(refused, string(c.found.Name)+": "+formatProblem(c.problem))
 		}
 	}
+	for _, s := range p.successor {
+		unapproved = append(unapproved, string(s.Name)+": "+s.Problem.Text)
+	}
 	if len(refused)+len(unapproved) == 0 {
 		return nil
 	}
@@ -174,10 +195,20 @@ func (p *proposal) rejected(summary string) error {
 	if len(refused) == 0 {
 		code = control.CodeNotApproved
 	}
-	return &rejection{candidates: p.candidates, Failure: &failure.Failure{
-		Title: http.StatusText(http.StatusConflict), Status: http.StatusConflict, Code: code,
-		Detail: summary + ": " + strings.Join(append(refused, unapproved...), "\n"),
-	}}
+	lines := append(refused, unapproved...)
+	if p.consent.plan != "" {
+		lines = append(lines, "the plan that you approved is out of date: the lines above describe the change as it is now")
+	}
+	return &rejection{conflict(code, summary+": "+strings.Join(lines, "\n")), p.candidates}
+}
+
+func conflict(code, detail string) *failure.Failure {
+	return &failure.Failure{Title: http.StatusText(http.StatusConflict), Status: http.StatusConflict, Code: code, Detail: detail}
+}
+
+// refused reports whether a judged proposal has a problem that no approval solves.
+func (p *proposal) refused() bool {
+	return len(p.keptStacks) > 0 || slices.ContainsFunc(p.candidates, func(c *candidate) bool { return !c.proceeds() })
 }
 
 // problemOf returns the problem for which admission rejected a stack, or nil if err is not a rejection.

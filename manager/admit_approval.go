@@ -1,35 +1,251 @@
 package manager
 
 import (
+	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"maps"
+	"path"
 	"slices"
-	"strings"
 
-	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/approval"
+	"github.com/gitswarm/gitswarm/internal/util/codec"
+	"github.com/gitswarm/gitswarm/internal/util/errtext"
 	"github.com/gitswarm/gitswarm/manager/internal/guard"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
-	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// ask makes a candidate wait for approval because of what it does to data. The alternative explains how to
-// avoid that. An approval that the candidate needs already keeps its plan.
-func (c *candidate) ask(reason, alternative string) {
-	c.endangers = true
-	switch {
-	case c.problem != nil:
-		c.problem.Text = reason + "; " + c.problem.Text
-	case !c.stored:
-		plan := planOf(c.head)
-		c.problem = &swarm.Problem{Kind: swarm.ProblemApproval, Plan: plan, Text: fmt.Sprintf("%s; %s, or run %s", reason, alternative, approveCommand(plan))}
-	case c.plan != "":
-		c.problem = &swarm.Problem{Kind: swarm.ProblemApproval, Plan: c.plan, Text: reason + "; to go ahead, run " + approveCommand(c.plan)}
-	default:
-		c.refuse(swarm.ProblemQuarantine, fmt.Sprintf("%s; run `gitswarm retry %s` first", reason, c.found.Name))
+// The checks only collect risks. The last step of admission groups the stacks into plans, and offer gives
+// each plan its ID.
+
+// consent describes how a proposal gets its approval.
+type consent struct {
+	by      route
+	plan    string          // the ID that came with the request, if any
+	subject approval.Member // of bySwitch
+}
+
+// A route is a way in which a proposal is approved.
+type route int
+
+const (
+	byWaiting     route = iota // a commit waits in the state; a command cannot, and is refused
+	byPendingPlan              // the proposal is the approval of such a commit
+	bySwitch                   // `approve` repeats a rollback or retry
+	byFlag                     // the user repeats an apply with --approve
+)
+
+// withRisks adds risks to a stack's request for approval, which may be nil. The alternative explains how to
+// avoid them. The text ends where offer appends the command.
+func withRisks(problem *swarm.Problem, stack swarm.StackName, alternative string, risks ...swarm.Risk) *swarm.Problem {
+	if problem == nil {
+		if problem = (&swarm.Problem{Kind: swarm.ProblemApproval}); alternative != "" {
+			problem.Text = alternative + ", or "
+		}
 	}
+	problem.Text, problem.Risks = approval.Describe(risks)+"; "+problem.Text, slices.Concat(risks, problem.Risks)
+	for i, risk := range risks {
+		if problem.Risks[i].Stack = stack; path.IsAbs(risk.Data) { // a host path may contain a secret value
+			problem.Risks[i].Data = fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(risk.Data)))
+		}
+		if risk.Code == swarm.RiskDroppedTakeover {
+			problem.Volumes = append(problem.Volumes, swarm.VolumeID(risk.Data))
+		}
+	}
+	return problem
+}
+
+// ask makes a candidate wait for the approval of risks, if there are any.
+func (c *candidate) ask(alternative string, risks ...swarm.Risk) {
+	if c.stored { // it has no files to change
+		alternative = ""
+	}
+	if len(risks) > 0 {
+		c.problem = withRisks(c.problem, c.found.Name, alternative, risks...)
+	}
+}
+
+// asks reports whether a candidate needs an approval that has no plan yet.
+func (c *candidate) asks() bool {
+	return c.problem != nil && c.problem.Kind == swarm.ProblemApproval && c.problem.Plan == ""
+}
+
+// holdsOthers reports whether the other stacks of a change must wait with a candidate.
+func (c *candidate) holdsOthers() bool {
+	return c.asks() && slices.ContainsFunc(c.problem.Risks, func(r swarm.Risk) bool {
+		return r.Code == swarm.RiskFirstDeployment || endangersData(r)
+	})
+}
+
+func endangersData(r swarm.Risk) bool {
+	harmless := []swarm.RiskCode{swarm.RiskFirstDeployment, swarm.RiskNewLocation, swarm.RiskUpgrade, swarm.RiskSameChange}
+	return !slices.Contains(harmless, r.Code)
+}
+
+func risksOf(problem *swarm.Problem) []swarm.Risk { return cmp.Or(problem, &swarm.Problem{}).Risks }
+
+// A member is a stack in a plan that is being made.
+type member struct {
+	stack   swarm.StackName
+	content swarm.Digest
+	problem *swarm.Problem // nil if it has no risks
+}
+
+// member leaves the requests for builds out of the content. They name the commit, which changes in a merge,
+// while the services identify what is built.
+func (c *candidate) member() member {
+	m := member{c.found.Name, c.head.Content, c.problem}
+	if c.head.Unbuilt {
+		stack := *c.stack
+		stack.Builds = nil
+		if data, err := codec.Encode(&stack); err == nil {
+			m.content = swarm.Digest(fmt.Sprintf("sha256:%x", sha256.Sum256(data)))
+		}
+	}
+	return m
+}
+
+// offer makes one plan of the members, completes their problems with the command for it, and returns its ID.
+func offer(command func(plan string) string, members ...member) string {
+	var all []approval.Member
+	for _, m := range members {
+		all = append(all, approval.Member{Stack: m.stack, Content: m.content, Risks: risksOf(m.problem)})
+	}
+	plan := approval.ID(all...)
+	for _, m := range members {
+		if m.problem != nil {
+			m.problem.Plan = plan
+			m.problem.Text += "run " + command(plan)
+		}
+	}
+	return plan
+}
+
+func approveCommand(plan string) string { return "`gitswarm approve " + plan + "`" }
+
+func approveFlag(plan string) string { return "the same command with " + errtext.ApproveFlag + plan }
+
+// requireApproval turns the risks of a proposal into plans, unless the request has approved exactly those.
+func (*renderer) requireApproval(_ context.Context, p *proposal) error {
+	switch p.consent.by {
+	case byWaiting:
+		p.offerPlans()
+	case byPendingPlan:
+		p.checkPendingPlan()
+	default:
+		p.checkRepeated()
+	}
+	return nil
+}
+
+// offerPlans makes one plan of the stacks that must change together, and one of each other stack that asks.
+func (p *proposal) offerPlans() {
+	var together []member
+	if p.repeatsRemovals() {
+		for _, record := range p.removed {
+			if p.asked[record.Name] != nil {
+				p.asked[record.Name] = record.Problem
+			}
+		}
+	} else {
+		for _, name := range slices.Sorted(maps.Keys(p.asked)) {
+			together = append(together, member{stack: name, problem: p.asked[name]})
+		}
+	}
+	for _, c := range p.candidates {
+		if c.asks() && c.stored {
+			c.refuse(swarm.ProblemQuarantine, fmt.Sprintf("%srun `gitswarm retry %s` first", c.problem.Text, c.found.Name))
+		} else if c.holdsOthers() {
+			together = append(together, c.member())
+		}
+	}
+	if len(together) > 0 {
+		offer(approveCommand, append(together, p.holdTogether(together[0].stack)...)...)
+	}
+	for _, c := range p.candidates {
+		if !c.asks() {
+			continue
+		}
+		if offer(approveCommand, c.member()); c.newcomer && c.head.Revision.Commit() != "" {
+			c.problem.Text += fmt.Sprintf(", or `gitswarm approve %.7s` for all new stacks in this commit", c.head.Revision.Commit())
+		}
+	}
+}
+
+// repeatsRemovals reports whether the removals that need approval wait for it already, with the same risks,
+// and no changed stack takes anything over from them.
+func (p *proposal) repeatsRemovals() bool {
+	for _, record := range p.removed {
+		waits := p.stands(record) && record.Head.Content == ""
+		if asked := p.asked[record.Name]; asked != nil && (!waits || !approval.Covers(record.Problem, asked.Risks)) {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(p.candidates, func(c *candidate) bool {
+		return c.proceeds() && c.touch == touchYes && p.inheritsFromRemoved(c)
+	})
+}
+
+// checkRepeated judges a request whose plan is not stored. It passes if it came with the ID that it has now.
+func (p *proposal) checkRepeated() {
+	if !slices.ContainsFunc(p.candidates, (*candidate).asks) {
+		return
+	}
+	var members []member
+	for _, c := range p.candidates {
+		if c.proceeds() {
+			members = append(members, c.member())
+		}
+	}
+	command := approveFlag
+	if p.consent.by == bySwitch {
+		command, members[0].content = approveCommand, p.consent.subject.Content
+	}
+	if offer(command, members...) != p.consent.plan {
+		return
+	}
+	for _, c := range p.candidates {
+		if c.redact(); c.proceeds() {
+			p.approved, c.problem = append(p.approved, risksOf(c.problem)...), nil
+		}
+	}
+}
+
+// checkPendingPlan lets an approval pass if its plan has shown all of today's risks. Otherwise it prepares
+// the plan that supersedes it, with the same stacks and contents.
+func (p *proposal) checkPendingPlan() {
+	found := make(map[swarm.StackName][]swarm.Risk)
+	for name, problem := range p.asked {
+		found[name] = problem.Risks
+	}
+	for _, c := range p.candidates {
+		if c.asks() {
+			found[c.found.Name], c.problem = c.problem.Risks, nil
+		}
+	}
+	records := awaiting(p.view, p.consent.plan)
+	hasNewRisk := func(r swarm.StackRecord) bool { return !approval.Covers(r.Problem, found[r.Name]) }
+	if p.refused() || !slices.ContainsFunc(records, hasNewRisk) {
+		return
+	}
+	var members []member
+	for _, record := range records {
+		head, shown := record.Head, risksOf(record.Problem)
+		if pendingPlan(record) != p.consent.plan {
+			head, shown = record.Reread.Head, []swarm.Risk{{Code: swarm.RiskUpgrade, Text: record.Reread.Why}}
+		} else if len(shown) == 0 {
+			shown = []swarm.Risk{{Code: swarm.RiskUpgrade, Text: "the change has been waiting since before an upgrade"}}
+		}
+		problem := withRisks(nil, record.Name, "", slices.Concat(approval.Added(shown, found[record.Name]), shown)...)
+		problem.Promised = promisedTo(record)
+		members = append(members, member{record.Name, head.Content, problem})
+		p.successor = append(p.successor, revisions.Update(record, head, problem))
+	}
+	offer(approveCommand, members...)
 }
 
 // proceeds reports whether a candidate will be deployed, if need be after an approval.
@@ -37,31 +253,27 @@ func (c *candidate) proceeds() bool {
 	return c.stack != nil && (c.problem == nil || c.problem.Kind == swarm.ProblemApproval)
 }
 
-// holdTogether makes all stacks that a proposal changes wait under one plan if any of them endangers
-// data or removes too much. One stack's part of a change may depend on another's, as when a database
+// holdTogether makes the other stacks that a proposal changes wait with one that endangers data or removes
+// too much, and returns them. One stack's part of a change may depend on another's, as when a database
 // moves. The removal of a whole stack holds only those that take something over from it.
-func (*renderer) holdTogether(_ context.Context, p *proposal) error {
-	if !p.source.Approved {
-		return nil
-	}
-	plan, cause := p.leadingPlan()
-	if plan == "" {
-		return nil
-	}
-	all := slices.ContainsFunc(p.candidates, func(c *candidate) bool { return c.endangers && c.proceeds() })
+func (p *proposal) holdTogether(cause swarm.StackName) (held []member) {
+	all := slices.ContainsFunc(p.candidates, (*candidate).holdsOthers)
 	for _, c := range p.candidates {
-		switch {
-		case c.endangers && c.proceeds():
-			c.problem.Text = strings.ReplaceAll(c.problem.Text, approveCommand(c.problem.Plan), approveCommand(plan))
-			c.problem.Plan = plan
-		case c.problem != nil || c.head.Content == c.record.Accepted.Content:
-		case c.touch == touchYes && (all || p.inheritsFromRemoved(c)), p.unblocks(c):
-			p.removals.Services = max(p.removals.Services-len(c.removedServices()), 0) // only those without approval count
-			c.problem = &swarm.Problem{Kind: swarm.ProblemApproval, Plan: plan, Text: fmt.Sprintf(
-				"the same change needs approval for stack %s; see why with `gitswarm status`, then run %s", cause, approveCommand(plan))}
+		changes := c.proceeds() && c.head.Content != c.record.Accepted.Content
+		if !changes || c.holdsOthers() {
+			continue
 		}
+		if involved := c.touch == touchYes && (all || p.inheritsFromRemoved(c)); !involved && !p.unblocks(c) {
+			continue
+		}
+		p.removals.Services = max(p.removals.Services-len(c.removedServices()), 0) // only those without approval count
+		if c.problem == nil {
+			c.ask("", swarm.Risk{Code: swarm.RiskSameChange, Text: "the same change needs approval for stack " + string(cause)})
+			c.problem.Text += "see why with `gitswarm status`, then "
+		}
+		held = append(held, c.member())
 	}
-	return nil
+	return held
 }
 
 // unblocks reports whether a candidate has been waiting, and takes over data that another stack gives
@@ -71,7 +283,7 @@ func (p *proposal) unblocks(c *candidate) bool {
 		return false
 	}
 	return p.inheritsFromRemoved(c) || slices.ContainsFunc(p.candidates, func(other *candidate) bool {
-		return other.endangers && other.proceeds() && c.takesOver(other.before)
+		return other.holdsOthers() && c.takesOver(other.before)
 	})
 }
 
@@ -91,70 +303,6 @@ func (c *candidate) takesOver(other *swarm.Stack) bool {
 	})
 }
 
-// leadingPlan returns the plan that a proposal waits under and a stack that causes it, or "". A
-// removal that an earlier commit proposed holds a later commit only if that takes over some of its data.
-func (p *proposal) leadingPlan() (string, swarm.StackName) {
-	inherits := slices.ContainsFunc(p.candidates, func(c *candidate) bool { return c.proceeds() && c.touch == touchYes && p.inheritsFromRemoved(c) })
-	for _, record := range p.removed {
-		if p.asked != nil && record.Accepted.Content != "" && (inherits || p.pendingPlan(record) == "") {
-			return p.asked.Plan, record.Name
-		}
-	}
-	for _, c := range p.candidates {
-		if c.endangers && c.proceeds() {
-			return c.problem.Plan, c.found.Name
-		}
-	}
-	return "", ""
-}
-
-// pendingPlan returns the plan that a stack waited for before the proposal and still does, or "".
-func (p *proposal) pendingPlan(record swarm.StackRecord) string {
-	if record.Problem == nil || p.reopened[record.Problem.Plan] {
-		return ""
-	}
-	return record.Problem.Plan
-}
-
-// Approve deploys what waits for a plan, or all new stacks of a commit, and returns the stacks. Whatever
-// removes or hides something is approved by its plan alone.
-func (m *Manager) Approve(ctx context.Context, plan, by string) (names []swarm.StackName, err error) {
-	var plans []string
-	for _, record := range m.store.View().Stacks() {
-		if request, found := control.FindSwitch(record, plan); found {
-			_, err := m.switchRevision(ctx, record, request, true, by)
-			return []swarm.StackName{record.Name}, err
-		}
-		isNew := record.Accepted.Content == "" && status.Matches(record.Head.Revision, plan)
-		if problem := record.Problem; isNew && problem != nil && problem.Plan != "" && !slices.Contains(plans, problem.Plan) && !m.changesDeployed(problem.Plan) {
-			plans = append(plans, problem.Plan)
-		}
-	}
-	if len(plans) == 0 {
-		plans = []string{plan}
-	}
-	for _, each := range plans {
-		more, err := m.approvePlan(ctx, each, by)
-		names = append(names, more...)
-		if err != nil {
-			return names, err
-		}
-	}
-	return names, nil
-}
-
-// awaiting returns the stacks that wait for a plan.
-func awaiting(view *store.View, plan string) []swarm.StackRecord {
-	return slices.DeleteFunc(view.Stacks(), func(record swarm.StackRecord) bool {
-		return (record.Problem == nil || record.Problem.Plan != plan) && (record.Reread == nil || record.Reread.Plan != plan)
-	})
-}
-
-// changesDeployed reports whether a plan covers more than new stacks.
-func (m *Manager) changesDeployed(plan string) bool {
-	return slices.ContainsFunc(awaiting(m.store.View(), plan), func(record swarm.StackRecord) bool { return record.Accepted.Content != "" })
-}
-
 func (m *Manager) approvePlan(ctx context.Context, plan, by string) (names []swarm.StackName, err error) {
 	for _, record := range awaiting(m.store.View(), plan) {
 		if err := m.rotation().RenewWaiting(ctx, record.Name, plan); err != nil {
@@ -162,12 +310,13 @@ func (m *Manager) approvePlan(ctx context.Context, plan, by string) (names []swa
 		}
 		names = append(names, record.Name)
 	}
-	if len(names) == 0 {
-		return nil, fmt.Errorf("approve %s: no plan with this ID is waiting for approval; run `gitswarm status` to see pending plans", plan)
-	}
 	view := m.store.View()
-	if err := m.operate(ctx, by, store.Operate{Approve: plan}); err != nil {
-		return names, errors.Join(err, m.askAgain(ctx, err), m.replan(ctx, plan, err))
+	err = m.admitAs(ctx, store.Command{By: by, Operate: &store.Operate{Approve: plan}}, consent{by: byPendingPlan, plan: plan})
+	if errors.Is(err, store.ErrNotFound) {
+		return nil, stalePlan(m.store.View(), plan)
+	}
+	if err != nil {
+		return names, errors.Join(err, m.reviewPlans(ctx))
 	}
 	for _, source := range view.Sources() { // its networks come with its first approval
 		if now, _ := m.store.View().Source(source.ID); now.Approved && !source.Approved {
@@ -176,36 +325,5 @@ func (m *Manager) approvePlan(ctx context.Context, plan, by string) (names []swa
 			}
 		}
 	}
-	return names, nil
-}
-
-// replan has a plan made again that can no longer be carried out, because other stacks have changed since.
-func (m *Manager) replan(ctx context.Context, plan string, cause error) error {
-	rejected, ok := errors.AsType[*rejection](cause)
-	waiting := awaiting(m.store.View(), plan)
-	if !ok || rejected.Code != control.CodeNotApplied || len(waiting) == 0 || waiting[0].Source == "" {
-		return nil
-	}
-	rejected.Detail += fmt.Sprintf("\nthe plan is out of date, and is being made again; see `gitswarm status %s`", waiting[0].Name)
-	m.outdatedPlans.Store(plan, true)
-	return m.watches.Retry(ctx, waiting[0].Source)
-}
-
-// askAgain extends pending plans by the dangers to data that have arisen since they were made, so that
-// the next approval confirms those too.
-func (m *Manager) askAgain(ctx context.Context, cause error) error {
-	rejected, ok := errors.AsType[*rejection](cause)
-	if !ok {
-		return nil
-	}
-	var updates []store.AcceptStack
-	for _, c := range rejected.candidates {
-		if c.problem != nil && c.problem.Kind == swarm.ProblemApproval {
-			updates = append(updates, revisions.Update(c.record, c.head, c.problem))
-		}
-	}
-	if len(updates) == 0 {
-		return nil
-	}
-	return m.admitUpdate(ctx, "", updates...)
+	return names, m.reviewPlans(ctx)
 }

@@ -37,17 +37,14 @@ func (r *renderer) acceptanceOf(ctx context.Context, record swarm.StackRecord, h
 	return update, err
 }
 
-// consent describes how a command that needs approval can get it.
-type consent struct {
-	plan  string // that approves the command; empty if there is none
-	given bool
-}
-
-func (r *renderer) admitAs(ctx context.Context, command store.Command, approval consent) error {
+func (r *renderer) admitAs(ctx context.Context, command store.Command, given consent) error {
 	for {
-		p, err := r.proposalOf(ctx, command, approval)
+		p, err := r.proposalOf(ctx, command, given)
 		if err == nil {
 			err = r.judge(ctx, p)
+		}
+		if err == nil && len(p.successor) > 0 {
+			err = r.write(ctx, p, store.Command{AcceptStacks: &store.AcceptStacks{Stacks: p.successor}})
 		}
 		if err == nil {
 			err = p.rejected("nothing was changed")
@@ -62,12 +59,12 @@ func (r *renderer) admitAs(ctx context.Context, command store.Command, approval 
 }
 
 // proposalOf returns what a command would change.
-func (r *renderer) proposalOf(ctx context.Context, command store.Command, approval consent) (*proposal, error) {
+func (r *renderer) proposalOf(ctx context.Context, command store.Command, given consent) (*proposal, error) {
 	before, records, err := r.store.DryRun(command)
 	if err != nil {
 		return nil, err
 	}
-	p, operate := &proposal{view: before}, store.Operate{}
+	p, operate := &proposal{view: before, consent: given}, store.Operate{}
 	if command.Operate != nil {
 		operate = *command.Operate
 	}
@@ -87,12 +84,9 @@ func (r *renderer) proposalOf(ctx context.Context, command store.Command, approv
 		if c.stack == nil {
 			continue
 		}
-		c.starts, c.plan, c.switches = startedBy(operate, old, c.stack), approval.plan, operate.Retry || operate.Rollback != nil
+		c.starts = startedBy(operate, old, c.stack)
 		c.changes, c.preview = changes, now.Preview != nil
-		c.approved = approval.given || operate.Rollback == nil && isAdmitted(old, next)
-		if operate.Approve != "" {
-			c.plan, c.confirmed = operate.Approve, confirmedText(old)
-		}
+		c.approved = operate.Rollback == nil && isAdmitted(old, next)
 		if c.changes || len(c.starts) > 0 {
 			p.candidates = append(p.candidates, c)
 		}
@@ -138,14 +132,6 @@ func startedBy(operate store.Operate, old swarm.StackRecord, stack *swarm.Stack)
 		}
 	}
 	return names
-}
-
-// confirmedText returns the message that an operator confirms by approving a stack's pending plan.
-func confirmedText(record swarm.StackRecord) string {
-	if record.Problem == nil {
-		return ""
-	}
-	return record.Problem.Text
 }
 
 // storedCandidate returns the candidate for a revision that was rendered before.

@@ -3,16 +3,14 @@ package manager
 import (
 	"cmp"
 	"context"
-	"fmt"
+	"errors"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/gitswarm/gitswarm/manager/internal/guard"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
-	"github.com/gitswarm/gitswarm/policy"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -25,121 +23,58 @@ type measurer interface {
 // that does not answer may hold some.
 const lookTimeout = 3 * time.Second
 
-// guardData requires approval for each stack in which a service would lose sight of its data.
-func (r *renderer) guardData(ctx context.Context, p *proposal) (err error) {
-	future := sync.OnceValue(func() (future futureWriters) {
-		future, err = r.writersAfter(ctx, p)
+// guardedCluster returns the cluster as the guard sees it. A later failure to read it is added to failed.
+func (r *renderer) guardedCluster(ctx context.Context, p *proposal, failed *error) guard.Cluster {
+	cluster := guard.Cluster{State: p.view, Future: sync.OnceValue(func() guard.Future {
+		future, err := r.writersAfter(ctx, p)
+		*failed = errors.Join(*failed, err)
 		return future
-	})
+	})}
+	for _, record := range p.removed {
+		cluster.Removed = append(cluster.Removed, record.Name)
+	}
+	for _, kept := range p.keptStacks {
+		cluster.Removed = append(cluster.Removed, kept.record.Name)
+	}
+	return cluster
+}
+
+// guardedChange returns a candidate that proceeds as the guard sees it.
+func (p *proposal) guardedChange(c *candidate) guard.Change {
+	switches := p.consent.by == bySwitch
+	return guard.Change{
+		Stack: c.found.Name, Former: c.formerName(), Before: c.before, Healthy: c.healthy, Next: c.stack,
+		WorkTree: cmp.Or(c.record.Applied, &swarm.Applied{}).Dir,
+		New:      !c.stored && c.record.Accepted.Content == "",
+		Switch:   switches, Rollback: switches && c.head.Revision != c.record.Head.Revision,
+	}
+}
+
+// guardData requires approval for each stack in which a service would lose sight of its data.
+func (r *renderer) guardData(ctx context.Context, p *proposal) (failed error) {
+	cluster := r.guardedCluster(ctx, p, &failed)
 	for _, c := range p.candidates {
-		if !c.proceeds() || c.preview || c.approved || c.approvedBeforeBuild() || c.stored && !c.changes {
+		admitted := c.approved || c.approvedBeforeBuild() || c.stored && !c.changes
+		if !c.proceeds() || c.preview || admitted {
 			continue
 		}
 		// A volume that is empty now may be in use by the time that a postponed change is deployed.
-		postponed := c.head.Unbuilt || c.record.Frozen() || p.deploy.Restrict(c.found.Name)
-		next, err := r.asMounted(p.view, c)
+		postponed := c.before != nil && (c.head.Unbuilt || c.record.Frozen() || p.deploy.Restrict(c.found.Name))
+		cluster.HoldsData = func(id swarm.VolumeID) string { return r.holdsData(p.view, id, postponed) }
+		mounted, err := r.asMounted(p.view, c)
 		if err != nil {
 			return err
 		}
-		reasons := policy.HiddenData(c.withoutTakenDown(c.running(p.view)), next, policy.Storage{
-			Where:     func(id swarm.VolumeID) string { return r.holdsData(p.view, id, postponed) },
-			Continued: func(mount swarm.Mount) bool { return c.continues(mount, future) },
-			WorkTree:  cmp.Or(c.record.Applied, &swarm.Applied{}).Dir,
-			Names:     p.view.VolumeNames(),
-			Deployed:  c.healthy != nil,
-		})
-		if slices.ContainsFunc(reasons, func(reason string) bool { return !strings.Contains(c.confirmed, reason) }) {
-			c.ask(strings.Join(reasons, "; "), "revert the change to keep using the data")
+		change := p.guardedChange(c)
+		change.Running, change.Mounted, change.Dropped = c.withoutTakenDown(c.running(p.view)), mounted, p.unclaimed(c)
+		for _, question := range slices.Backward(cluster.CheckData(change)) {
+			c.ask(question.Alternative, question.Risk)
 		}
-		if reason, node := p.strandedDirectory(c, future); !strings.Contains(c.confirmed, reason) {
-			c.ask(reason, "add the constraint node.hostname == "+node)
-		}
-		if reason := c.displacedData(p.view, future); !strings.Contains(c.confirmed, reason) {
-			c.ask(reason, "revert the change to keep using the data")
-		}
-		p.guardDroppedTransfers(c)
-		if reason := c.forgottenDirectory(p.view); !strings.Contains(c.confirmed, reason) {
-			c.ask(reason, "")
-		}
-		if !c.stored && c.record.Accepted.Content == "" {
-			r.askIfRenamed(p.view, c)
-			if err := r.askIfLocalRenamed(ctx, p.view, c); err != nil {
-				return err
-			}
+		if change.New {
+			failed = errors.Join(failed, r.askIfLocalRenamed(ctx, p.view, c))
 		}
 	}
-	return err
-}
-
-// strandedDirectory explains why a service that takes over a host directory from another stack may not find
-// its data, and names the node that has it. Within a stack, the scheduler follows the former service.
-func (p *proposal) strandedDirectory(c *candidate, future func() futureWriters) (reason, node string) {
-	for _, w := range guard.NewWriters(c.healthy, c.stack) {
-		for _, mount := range w.Service.DataDirectories() {
-			same := func(m swarm.Mount) bool { return m.Source == mount.Source }
-			for _, former := range future().leaving {
-				if former.Stack == w.Stack || len(w.Shared(former.Writer)) == 0 {
-					continue
-				}
-				tasks := p.view.Tasks(former.Stack)
-				at := slices.IndexFunc(tasks, func(t swarm.Task) bool { return t.Service == former.ID() && !t.Status.Healthy.IsZero() })
-				if at < 0 || !slices.ContainsFunc(former.Service.DataDirectories(), same) {
-					continue
-				}
-				if slices.ContainsFunc(p.view.Nodes(), func(n swarm.Node) bool { return n.ID != tasks[at].Node && w.Service.Fits(&n) }) {
-					node = hostname(p.view, tasks[at].Node)
-					return fmt.Sprintf("%s may start on another node than %s, which has the data of %s in the host directory %s", w.Service.Name, node, former.ID(), mount.Source), node
-				}
-			}
-		}
-	}
-	return "", ""
-}
-
-// displacedData explains why it is unclear which service continues a removed one: a service with another
-// name takes over its volume in another stack, while a new service in its own stack starts without it.
-func (c *candidate) displacedData(view *store.View, future func() futureWriters) string {
-	if !c.proceeds() {
-		return ""
-	}
-	for _, former := range guard.AbandonedWriters(c.before, c.stack) {
-		if _, stays := c.stack.Service(former.Service.Name); stays {
-			continue
-		}
-		at := slices.IndexFunc(c.stack.Services, func(s swarm.Service) bool {
-			_, existed := c.before.Service(s.Name)
-			return !existed && slices.ContainsFunc(s.Task.Mounts, func(m swarm.Mount) bool { return former.MayKeepDataAt(m.Target) })
-		})
-		if at < 0 {
-			continue
-		}
-		for _, heir := range future().arriving {
-			if shared := heir.Shared(former.Writer); len(shared) > 0 && heir.Service.Name != former.Service.Name {
-				return fmt.Sprintf("%s would start without the data of %s in %s, which %s takes over", c.stack.Services[at].Name,
-					former.Service.Name, view.VolumeName(swarm.VolumeID(shared[0].WrittenData(heir.Stack))).Shown(), heir.ID())
-			}
-		}
-	}
-	return ""
-}
-
-// forgottenDirectory explains why a database that a rollback or retry brings back may not find its host
-// directory. Only its tasks tell on which node that is, and they went with the service.
-func (c *candidate) forgottenDirectory(view *store.View) string {
-	if !c.switches {
-		return ""
-	}
-	for _, w := range guard.NewWriters(c.before, c.stack) {
-		dirs := w.Service.DataDirectories()
-		if len(dirs) == 0 || len(w.Service.DataPaths()) == 0 || guard.Writes(c.before, dirs[0].WrittenData(w.Stack)) {
-			continue
-		}
-		known := slices.ContainsFunc(view.Tasks(w.Stack), func(t swarm.Task) bool { return t.Service == w.ID() && t.Node != "" })
-		if fitting := slices.DeleteFunc(view.Nodes(), func(n swarm.Node) bool { return !w.Service.Fits(&n) }); !known && len(fitting) > 1 {
-			return fmt.Sprintf("%s may start on a node that does not have its data in the host directory %s", w.Service.Name, dirs[0].Source)
-		}
-	}
-	return ""
+	return failed
 }
 
 // running returns the services whose data is in use. A paused rollout has some of two revisions.
@@ -157,22 +92,6 @@ func (c *candidate) running(view *store.View) *swarm.Stack {
 		}
 	}
 	return &mixed
-}
-
-// continues reports whether removing a service from a candidate leaves no service looking for the data of
-// one of its mounts. That is so if an arriving writer of another stack takes it over. It is also so in
-// a rollback that adds no service in its place: the newest commit still has the service.
-func (c *candidate) continues(mount swarm.Mount, future func() futureWriters) bool {
-	data := mount.WrittenData(c.found.Name)
-	mounts := func(w guard.Writer, same func(swarm.Mount) bool) bool {
-		return slices.ContainsFunc(w.Spec.Mounts, func(m swarm.Mount) bool { return m.Target == mount.Target && same(m) })
-	}
-	if c.switches && c.head.Revision != c.record.Head.Revision {
-		return !slices.ContainsFunc(guard.NewWriters(c.before, c.stack), func(w guard.Writer) bool { return mounts(w, func(swarm.Mount) bool { return true }) })
-	}
-	return slices.ContainsFunc(future().arriving, func(w guard.Writer) bool {
-		return w.Stack != c.found.Name && mounts(w, func(m swarm.Mount) bool { return m.WrittenData(w.Stack) == data && m.Subpath == mount.Subpath })
-	})
 }
 
 // holdsData names the node where a volume lies that holds data, or "". With evenEmpty, any volume counts.

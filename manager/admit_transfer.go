@@ -184,7 +184,9 @@ func (r *renderer) recheckTransfer(ctx context.Context, p *proposal, c *candidat
 	if pending == nil || !c.changes || c.head.Revision != c.record.Head.Revision {
 		return nil
 	}
-	if renameIsStale(p.view, c.record) {
+	former, _ := p.view.Stack(pending.From)
+	carriesFormer := former.Accepted.Content == "" || pending.Revisions[former.Accepted.Content] != ""
+	if p.consent.by == byPendingPlan && !carriesFormer {
 		c.refuse(swarm.ProblemWaiting, fmt.Sprintf("its former stack %s has changed", pending.From))
 		return nil
 	}
@@ -203,32 +205,39 @@ func (r *renderer) recheckTransfer(ctx context.Context, p *proposal, c *candidat
 	return nil
 }
 
-// guardDroppedTransfers asks about the volumes that a candidate no longer takes over, although their former
-// stack has already given them up in a commit that waits for a window or a build. The question
-// remains through later commits, until it is answered.
-func (p *proposal) guardDroppedTransfers(c *candidate) {
-	var promised []swarm.VolumeID
-	record := c.record
-	if record.Name == "" {
-		record, _ = p.view.Stack(c.former)
-	}
+// promisedTo returns the volumes that other stacks have given up for a stack; see swarm.Problem.Promised.
+func promisedTo(record swarm.StackRecord) (ids []swarm.VolumeID) {
 	switch {
-	case c.stored || record.Problem == nil:
+	case record.Problem == nil:
+		return nil
 	case record.Problem.Kind == swarm.ProblemApproval:
-		promised = record.Problem.Volumes
+		ids = slices.Clone(record.Problem.Volumes)
 	case record.Transfer != nil && (record.Held() || record.AwaitsBuild()):
 		for _, volume := range record.Transfer.Volumes {
-			promised = append(promised, volume.ID)
+			ids = append(ids, volume.ID)
 		}
 	}
-	for _, id := range promised {
-		kept := slices.ContainsFunc(p.candidates, func(other *candidate) bool { return ownership.Owns(other.stack, id) })
-		if !kept && p.view.VolumeOwner(id) != c.found.Name && hasData(p.view, id) {
-			c.ask(fmt.Sprintf("no service would use the data in %s, which an earlier commit of this stack was approved to take over", p.view.VolumeName(id).Shown()),
-				"put x-gitswarm.was back to keep using the data")
-			c.problem.Volumes = append(c.problem.Volumes, id)
-		}
+	return append(ids, record.Problem.Promised...)
+}
+
+// promised returns the volumes that were promised to a candidate under this or its former name.
+func (p *proposal) promised(c *candidate) []swarm.VolumeID {
+	if c.stored {
+		return nil
 	}
+	ids := promisedTo(c.record)
+	if former, _ := p.view.Stack(c.former); c.record.Name == "" {
+		ids = promisedTo(former)
+	}
+	return slices.Compact(slices.Sorted(slices.Values(ids)))
+}
+
+// unclaimed returns the promised volumes that have data, and that no candidate declares.
+func (p *proposal) unclaimed(c *candidate) []swarm.VolumeID {
+	return slices.DeleteFunc(p.promised(c), func(id swarm.VolumeID) bool {
+		declares := func(other *candidate) bool { return ownership.Owns(other.stack, id) }
+		return slices.ContainsFunc(p.candidates, declares) || !hasData(p.view, id)
+	})
 }
 
 // declaredVolumes returns the names by which a stack, which may be nil, refers to volumes.

@@ -3,7 +3,6 @@ package manager
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"path"
@@ -159,6 +158,7 @@ func (p *applier) find(tree *gitsync.Tree) ([]gitsync.Found, error) {
 // evaluateAll runs the stacks through admission.
 func (p *applier) evaluateAll(ctx context.Context, from *gitsync.Commit, found []gitsync.Found) (*proposal, error) {
 	c := &proposal{view: p.view, source: p.source, revision: p.onSourceBranch(from), kept: len(p.view.Stacks())}
+	c.consent = consent{by: byFlag, plan: p.req.Approve}
 	var others control.PlanResult
 	var err error
 	if c.candidates, err = p.candidates(ctx, from, found, newSourceCache(from.Tree), &others); err != nil {
@@ -199,36 +199,14 @@ func (p *applier) evaluateAll(ctx context.Context, from *gitsync.Commit, found [
 	return c, p.requeueFailedBuilds(ctx, c.candidates[0].stack)
 }
 
-// rejection returns an error that explains why the stacks cannot be accepted, or nil if they can. A
-// stack that needs approval is accepted if the request includes the plan's ID.
+// rejection returns an error that explains why the stacks cannot be accepted, or nil if they can.
 func (p *applier) rejection(change *proposal) error {
-	plan := appliedPlan(change)
 	for _, c := range change.candidates {
-		switch {
-		case c.record.Suspended != "":
+		if c.record.Suspended != "" {
 			c.refuse(swarm.ProblemWaiting, fmt.Sprintf("it is suspended (%s): run `gitswarm stack resume %s` first", c.record.Suspended, c.found.Name))
-		case c.problem == nil || c.problem.Kind != swarm.ProblemApproval:
-		case p.req.Approve == plan:
-			c.problem = nil
-		default:
-			c.problem.Text = strings.ReplaceAll(c.problem.Text, approveCommand(c.problem.Plan), "the same command with "+errtext.ApproveFlag+plan)
 		}
 	}
 	return change.rejected("nothing was applied")
-}
-
-// appliedPlan returns the ID that approves an apply. Nothing is stored for it, so it is derived from
-// what the operator confirms: the files, the selected stacks, and the reasons that were shown.
-func appliedPlan(change *proposal) string {
-	confirmed := []string{change.revision.Commit()}
-	for _, c := range change.candidates {
-		confirmed = append(confirmed, string(c.found.Name))
-		if c.problem != nil { // the plan in the text is never shown
-			confirmed = append(confirmed, strings.ReplaceAll(c.problem.Text, approveCommand(c.problem.Plan), ""))
-		}
-	}
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q", confirmed))
-	return fmt.Sprintf("p-%x", sum[:4])
 }
 
 // holdForApplied blocks a commit while the stack runs a definition that was deployed with `gitswarm

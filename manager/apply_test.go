@@ -193,7 +193,7 @@ func TestApplyIsValidatedLikeCommit(t *testing.T) {
 		t.Fatalf("removing a service with a volume: got %v, want approval required", err)
 	}
 	_, plan, _ := strings.Cut(failed.Detail, errtext.ApproveFlag)
-	_, err = s.apply(without, func(r *control.ApplyRequest) { r.Approve = plan[:10] })
+	_, err = s.apply(without, func(r *control.ApplyRequest) { r.Approve = strings.Fields(plan)[0] })
 	must(t, err)
 	s.until("the stack is applied", func(v *store.View) bool { record, _ := v.Stack("shop"); return record.Applied != nil })
 }
@@ -246,7 +246,7 @@ func TestAnApprovalOfAnApplyConfirmsOnlyTheMessageThatWasShown(t *testing.T) {
 		if !found {
 			t.Fatalf("got %v, want a request for approval", err)
 		}
-		return plan[:10]
+		return strings.Fields(plan)[0]
 	}
 	_, err := s.apply(files, nil)
 	both := planOf(err)

@@ -140,8 +140,8 @@ func (c *candidate) holdUpgradedBuild() {
 	}
 	if c.problem != nil {
 		c.inputs.Build = c.record.Inputs.Build
-	} else if plan := planOf(c.head); c.head.Unbuilt {
-		c.problem = &swarm.Problem{Kind: swarm.ProblemApproval, Plan: plan, Text: "an earlier version of gitswarm did not build this stack, but this version can; run " + approveCommand(plan)}
+	} else if c.head.Unbuilt {
+		c.ask("", swarm.Risk{Code: swarm.RiskUpgrade, Text: "an earlier version of gitswarm did not build this stack, but this version can"})
 	}
 }
 

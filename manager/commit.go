@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -43,14 +44,12 @@ type candidate struct {
 	pending  *swarm.Stack      // an earlier commit that waits to be accepted; nil if there is none
 	pins     []*swarm.Stack    // what its images may have been resolved to before, the newest first
 	loaded   compose.Loaded
-	reads    []string            // paths that decide what it renders to
-	inputs   swarm.Inputs        // the same, for the state
-	touch    touch               // whether the commit changed them
-	adopted  bool                // it was of another source
-	built    bool                // the builds that it waited for have succeeded
-	removed  []swarm.StackRecord // what the same commit removes
-	newcomer bool                // it needs an approval for where it lies
-	stack    *swarm.Stack        // what the commit wants; nil if it can't be rendered
+	reads    []string     // paths that decide what it renders to
+	inputs   swarm.Inputs // the same, for the state
+	touch    touch        // whether the commit changed them
+	built    bool         // the builds that it waited for have succeeded
+	newcomer bool         // it needs an approval for where it lies
+	stack    *swarm.Stack // what the commit wants; nil if it can't be rendered
 	head     swarm.Rendered
 	problem  *swarm.Problem
 	all      contents // of the stacks beside it, and of itself
@@ -70,22 +69,18 @@ type candidate struct {
 	futureRules []*rulefile.Set // of a plan: the rules that count once it is merged
 	future      []swarm.Finding // its violations of them
 
-	endangers bool // it needs approval for what it removes or does to data
-	approved  bool // that was judged before
+	approved bool // its risks were judged before
 
 	// These describe a revision that was rendered before and is deployed by a command.
-	stored    bool
-	changes   bool     // the command brings the revision; otherwise the stack has it already
-	switches  bool     // the command is a rollback or retry
-	starts    []string // services that get new containers even if they are unchanged
-	plan      string   // approves the command
-	confirmed string   // the message that the command approves
+	stored  bool
+	changes bool     // the command brings the revision; otherwise the stack has it already
+	starts  []string // services that get new containers even if they are unchanged
 }
 
 // load renders the stacks of a commit whose files differ from what was last
 // read, those that wait for something outside of the cluster, and those that
 // another build of gitswarm has read last.
-func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Source, from *gitsync.Commit, discovered gitsync.Discovered) (*commit, error) {
+func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Source, from *gitsync.Commit, discovered gitsync.Discovered, superseded planSet) (*commit, error) {
 	found := discovered.Stacks
 	c := &commit{
 		proposal: proposal{view: view, source: source, revision: from.Revision, kept: len(found), deploy: discovered.Deploy},
@@ -101,16 +96,7 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 	if c.cache.rules, err = a.customRules(view, discovered.Rules); err != nil {
 		return nil, err
 	}
-	c.rules, c.reopened = c.cache.rules, reopenedPlans(view, source, found, func(f gitsync.Found, record swarm.StackRecord) bool {
-		return record.VariablesPending || progress.touch(f, record) == touchYes
-	})
-	for plan := range a.outdatedPlans.Range {
-		if waiting := awaiting(view, plan.(string)); len(waiting) == 0 {
-			a.outdatedPlans.Delete(plan)
-		} else if waiting[0].Source == source.ID {
-			c.reopened[plan.(string)] = true
-		}
-	}
+	c.rules, c.superseded = c.cache.rules, superseded
 	compare, reruled := c.cache.compared && (old == nil || !old.compared), old != nil && old.rulesChanged(c.cache.rules)
 	for _, f := range found {
 		record, _ := view.Stack(f.Name)
@@ -120,7 +106,7 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 		}
 		c.cache.found[f.Name] = f
 		touch := progress.touch(f, record)
-		if record.Source != source.ID || record.Problem != nil && c.reopened[record.Problem.Plan] {
+		if record.Source != source.ID || superseded[pendingPlan(record)] && !record.VariablesPending {
 			touch = touchYes
 		}
 		switch waits := record.Problem != nil && (record.Problem.Kind == swarm.ProblemWaiting || reruled && record.Problem.Kind == swarm.ProblemPolicy); {
@@ -142,7 +128,7 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 			return nil, err
 		}
 		candidate.origin.Source, candidate.built = source.ID, buildsDone(view, record)
-		candidate.touch, candidate.adopted = touch, record.Source != source.ID
+		candidate.touch = touch
 		c.candidates = append(c.candidates, candidate)
 	}
 	if err := a.findFormerNames(ctx, view, c.candidates, c.cache, true); err != nil {
@@ -166,24 +152,6 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 	c.noteNewcomers(discovered.Listed)
 	c.noteDepartures(c.cache)
 	return c, nil
-}
-
-// reopenedPlans returns the pending plans that hold several stacks, one of which has changed again or
-// has left git. All of them are evaluated again, so that none is deployed without the others or waits
-// in vain.
-func reopenedPlans(view *store.View, source swarm.Source, found []gitsync.Found, changed func(gitsync.Found, swarm.StackRecord) bool) map[string]bool {
-	reopened := make(map[string]bool)
-	for record := range view.EachStack() {
-		p := record.Problem
-		if !source.Approved || record.Source != source.ID || p == nil || p.Plan == "" {
-			continue
-		}
-		at := slices.IndexFunc(found, func(f gitsync.Found) bool { return f.Name == record.Name })
-		if at < 0 && record.Head.Content != "" || at >= 0 && changed(found[at], *record) {
-			reopened[p.Plan] = len(awaiting(view, p.Plan)) > 1
-		}
-	}
-	return reopened
 }
 
 func ownedText(name swarm.StackName, owner swarm.SourceID) string {
@@ -219,9 +187,6 @@ func (a *accepter) find(source swarm.Source, from *gitsync.Commit) (gitsync.Disc
 
 // remember keeps what the next commit is compared with.
 func (a *accepter) remember(source swarm.SourceID, c *commit) {
-	for plan := range c.reopened {
-		a.outdatedPlans.Delete(plan)
-	}
 	a.caches[source] = c.cache
 	a.unreadable[source] = c.problem
 }
@@ -281,6 +246,9 @@ func refusals(findings []swarm.Finding) []swarm.Finding {
 func (c *commit) acceptance(source swarm.Source, seen, now time.Time) (*store.AcceptStacks, bool) {
 	accept := &store.AcceptStacks{Source: source.ID, Status: c.status(source, seen, now)}
 	for _, candidate := range c.candidates {
+		if candidate.problem != nil {
+			candidate.problem.Promised = c.promised(candidate)
+		}
 		if stack, changed := candidate.acceptance(now); changed {
 			accept.Stacks = append(accept.Stacks, stack)
 		}
@@ -295,8 +263,10 @@ func (c *commit) acceptance(source swarm.Source, seen, now time.Time) (*store.Ac
 			accept.Stacks = append(accept.Stacks, stack)
 		}
 	}
-	accept.Stacks = append(accept.Stacks, c.newlyGated(source, accept.Stacks)...)
+	withdrawn := c.withdrawals()
+	accept.Stacks = append(accept.Stacks, c.newlyGated(source, slices.Concat(withdrawn, accept.Stacks))...)
 	slices.SortFunc(accept.Stacks, func(a, b store.AcceptStack) int { return cmp.Compare(a.Name, b.Name) })
+	accept.Stacks = append(withdrawn, accept.Stacks...) // before a rename takes their records
 
 	old := source.Status
 	changed := len(accept.Stacks) > 0 || old.Head != c.revision || old.Problem != accept.Status.Problem ||
@@ -320,7 +290,8 @@ func (c *candidate) acceptance(now time.Time) (store.AcceptStack, bool) {
 	if c.stack != nil && !c.head.Unbuilt {
 		accept.Was = c.stack.Was
 	}
-	return accept, c.adopted || c.regranted() || !sameAnswer(c.record, accept)
+	adopted := c.record.Source != c.origin.Source
+	return accept, adopted || c.regranted() || !sameAnswer(c.record, accept)
 }
 
 // sameAnswer reports whether the record says already what accept would say.
@@ -331,17 +302,20 @@ func sameAnswer(record swarm.StackRecord, accept store.AcceptStack) bool {
 	if accept.Problem == nil || record.Problem == nil {
 		return accept.Problem == nil && record.Problem == nil
 	}
-	return record.Problem.Kind == accept.Problem.Kind && record.Problem.Text == accept.Problem.Text && record.Problem.Plan == accept.Problem.Plan
+	if accept.Problem.Plan != "" {
+		renamed := func(t *swarm.Transfer) map[swarm.Digest]swarm.Digest { return cmp.Or(t, &swarm.Transfer{}).Revisions }
+		return record.Problem.Plan == accept.Problem.Plan && maps.Equal(renamed(record.Transfer), renamed(accept.Transfer))
+	}
+	return record.Problem.Kind == accept.Problem.Kind && record.Problem.Text == accept.Problem.Text
 }
 
 func removal(record swarm.StackRecord, c *commit, now time.Time) (store.AcceptStack, bool) {
 	accept := store.AcceptStack{Name: record.Name, Path: record.Path, Head: swarm.Rendered{Revision: c.revision}, Removed: true, Version: record.Version}
-	if c.asked != nil && record.Accepted.Content != "" {
-		problem := *c.asked
+	if asked := c.asked[record.Name]; asked != nil {
+		problem := *asked
 		problem.Since = now
 		accept.Problem = &problem
-		waits := record.Problem != nil && record.Problem.Kind == swarm.ProblemApproval && record.Problem.Text == problem.Text && record.Head.Content == ""
-		return accept, !waits
+		return accept, pendingPlan(record) != problem.Plan
 	}
 	return accept, true
 }

@@ -73,12 +73,10 @@ func (p *proposal) noteNewcomers(listed bool) {
 
 // askForNewcomer lets a newcomer wait, once it could run.
 func (c *candidate) askForNewcomer() {
-	if !c.newcomer || c.problem != nil {
-		return
+	if admitted := c.approved || c.approvedBeforeBuild(); c.newcomer && c.problem == nil && !admitted {
+		text := fmt.Sprintf("new stack needs approval because no stack next to %s has been approved before", c.found.Dir)
+		c.ask("", swarm.Risk{Code: swarm.RiskNewLocation, Text: text})
 	}
-	plan := planOf(c.head)
-	text := fmt.Sprintf("new stack needs approval because no stack next to %s has been approved before; run %s, or `gitswarm approve %.7s` for all new stacks in this commit", c.found.Dir, approveCommand(plan), c.head.Revision.Commit())
-	c.problem = &swarm.Problem{Kind: swarm.ProblemApproval, Plan: plan, Text: text}
 }
 
 // refusedForItsEnvironments reports whether an earlier release, which could not infer the

@@ -133,11 +133,11 @@ func (a *accepter) keepUntouched(ctx context.Context, c *commit, running map[swa
 	for _, candidate := range c.candidates {
 		candidate.inputs.Build = a.config.Build
 		candidate.noteVariableChange(running)
+		if c.superseded[pendingPlan(candidate.record)] {
+			candidate.touch = touchYes
+		}
 		candidate.askForNewcomer()
 		candidate.holdUpgradedBuild()
-		if p := candidate.problem; p != nil && p.Kind == swarm.ProblemApproval && candidate.approvedBeforeBuild() {
-			candidate.problem = nil
-		}
 		stays := candidate.stays(a.regranted || candidate.regranted()) && !candidate.acceptsRegrant()
 		if stays && candidate.onlyNames() {
 			content := candidate.head.Content
@@ -191,20 +191,9 @@ func (c *candidate) stays(regranted bool) bool {
 	}
 	granted := regranted && old.Kind == swarm.ProblemPolicy
 	if c.problem == nil && !granted && c.record.Inputs.Build != c.inputs.Build {
-		plan := planOf(c.head)
-		c.problem = &swarm.Problem{Kind: swarm.ProblemApproval, Plan: plan, Text: "an earlier build of gitswarm rejected this stack, but this build accepts it; run " + approveCommand(plan)}
+		c.ask("", swarm.Risk{Code: swarm.RiskUpgrade, Text: "an earlier build of gitswarm rejected this stack, but this build accepts it"})
 	}
 	return false
-}
-
-// approveCommand returns the quoted command that approves plan, for the text of a problem. That
-// text is stored with its remedy, so Apply finds the command in it to suggest --approve instead.
-func approveCommand(plan string) string { return "`gitswarm approve " + plan + "`" }
-
-// planOf names the plan of one stack's content.
-func planOf(head swarm.Rendered) string {
-	_, digits, _ := strings.Cut(string(head.Content), ":")
-	return "p-" + digits[:min(8, len(digits))]
 }
 
 // reread is what is to be noted of an untouched stack; nil if nothing is.
@@ -224,7 +213,11 @@ func (a *accepter) reread(ctx context.Context, c *candidate) (*store.StackInputs
 		head := withContent(c.record.Head, c.head)
 		note.Reread = &swarm.Reread{Head: head, Why: why, Since: a.now()}
 		if head.Content != "" {
-			note.Reread.Plan = planOf(head)
+			problem := withRisks(nil, note.Name, "", swarm.Risk{Code: swarm.RiskUpgrade, Text: why})
+			note.Reread.Plan = offer(approveCommand, member{note.Name, head.Content, problem})
+			if old := c.record.Reread; old != nil && old.Head.Content == head.Content { // it is still the plan that was shown
+				note.Reread.Plan = old.Plan
+			}
 		}
 	}
 	return note, nil
@@ -285,9 +278,9 @@ func sameInputs(tree *gitsync.Tree, f gitsync.Found, record swarm.StackRecord) b
 // not touch: it stays as it was accepted. A plan of what the source says now shows
 // what an approval of this build's reading would change. A stack that waits for
 // the pending plan, or that failed, stays that way.
-func (c *candidate) planUntouched(tree *gitsync.Tree, current bool, pending string) {
+func (c *candidate) planUntouched(tree *gitsync.Tree, current, pending bool) {
 	record := c.record
-	if blocked := record.Problem != nil && (pending != "" || record.Problem.Kind == swarm.ProblemQuarantine); blocked && c.stack != nil && sameInputs(tree, c.found, record) {
+	if blocked := record.Problem != nil && (pending || record.Problem.Kind == swarm.ProblemQuarantine); blocked && c.stack != nil && sameInputs(tree, c.found, record) {
 		c.touch, c.problem, c.approved = touchNo, new(*record.Problem), true
 		return
 	}

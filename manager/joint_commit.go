@@ -25,6 +25,9 @@ func (r *renderer) joinStacks(ctx context.Context, view *store.View, accept *sto
 	var parts, givers []*swarm.Joint
 	for i := range accept.Stacks {
 		s := &accept.Stacks[i]
+		if s.Problem != nil && s.Problem.Superseded { // nothing may wait for it
+			continue
+		}
 		record, _ := view.Stack(s.Name)
 		before, errBefore := r.content(ctx, revisions.Base(record).Content)
 		next, errNext := r.content(ctx, s.Head.Content)

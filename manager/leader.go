@@ -108,12 +108,15 @@ func (a *accepter) accept(ctx context.Context, answer gitsync.Report) error {
 	if err != nil {
 		return fmt.Errorf("deploy the variables of %s: %w", source.ID, err)
 	}
-	commit, err := a.load(ctx, a.store.View(), source, answer.Commit, found) // the stacks that the commit touched, rendered
-	if err != nil {
-		return fmt.Errorf("load %s: %w", answer.Commit.Revision, err)
+	var commit *commit
+	load := func(superseded planSet) (_ *proposal, err error) { // the stacks that the commit touched, rendered
+		if commit, err = a.load(ctx, a.store.View(), source, answer.Commit, found, superseded); err != nil {
+			return nil, err
+		}
+		commit.setAside = func(ctx context.Context) error { return a.keepUntouched(ctx, commit, running) }
+		return &commit.proposal, nil
 	}
-	commit.setAside = func(ctx context.Context) error { return a.keepUntouched(ctx, commit, running) }
-	if err := a.judge(ctx, &commit.proposal); err != nil { // admission
+	if _, err := a.judgeCommit(ctx, load); err != nil { // admission
 		return fmt.Errorf("check %s: %w", answer.Commit.Revision, err)
 	}
 	if err := a.declare(ctx, source, answer.Commit, commit); err != nil { // networks that stacks share

@@ -190,7 +190,7 @@ func (n neededNetworks) succeeds(former swarm.StackName, stack *swarm.Stack, ser
 // proceed automatically once the network is unused.
 func (r *renderer) keepNeededNetworks(ctx context.Context, p *proposal) error {
 	var proposed []*swarm.Stack
-	for _, c := range p.candidates {
+	for _, c := range slices.Concat(p.candidates, p.beside) {
 		if c.proceeds() && !c.preview {
 			proposed = append(proposed, c.stack)
 		}

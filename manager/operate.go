@@ -36,13 +36,14 @@ func (m *Manager) Retry(ctx context.Context, name swarm.StackName, by string) er
 		return fmt.Errorf("retry %s: %w", name, err)
 	}
 	record, _ = m.store.View().Stack(name)
-	_, err = m.switchRevision(ctx, record, control.Switch{Retry: true}, false, by)
+	_, err = m.switchRevision(ctx, record, control.Switch{Retry: true}, "", by)
 	return err
 }
 
-// switchRevision carries out a rollback or retry, and returns the revision that it leads to.
-func (m *Manager) switchRevision(ctx context.Context, record swarm.StackRecord, request control.Switch, approved bool, by string) (swarm.Revision, error) {
-	name, approval := record.Name, consent{plan: request.Plan(record), given: approved}
+// switchRevision carries out a rollback or retry, and returns the revision that it leads to. The plan is
+// the ID that the user has approved, if any.
+func (m *Manager) switchRevision(ctx context.Context, record swarm.StackRecord, request control.Switch, plan, by string) (swarm.Revision, error) {
+	name, approval := record.Name, consent{by: bySwitch, plan: plan, subject: request.Member(record)}
 	if !request.Retry {
 		target, err := m.renewedTarget(ctx, record, request)
 		if err != nil {
@@ -105,7 +106,7 @@ func (m *Manager) Rollback(ctx context.Context, name swarm.StackName, to swarm.R
 	if err != nil {
 		return "", fmt.Errorf("roll back %s: %w", name, err)
 	}
-	return m.switchRevision(ctx, record, control.Switch{To: to}, false, by)
+	return m.switchRevision(ctx, record, control.Switch{To: to}, "", by)
 }
 
 // RollbackToRollout is like Rollback, but selects a retained rollout. One revision may have had several,
@@ -115,7 +116,7 @@ func (m *Manager) RollbackToRollout(ctx context.Context, name swarm.StackName, r
 	if err != nil {
 		return "", fmt.Errorf("roll back %s: %w", name, err)
 	}
-	return m.switchRevision(ctx, record, control.Switch{Rollout: rollout}, false, by)
+	return m.switchRevision(ctx, record, control.Switch{Rollout: rollout}, "", by)
 }
 
 // renewedTarget is what to roll back to, with the secrets of now. A revision that differs
@@ -223,7 +224,7 @@ func (m *Manager) renew(ctx context.Context, name swarm.StackName, renewal build
 	if record, _ = m.store.View().Stack(name); record.Head.Content != head.Content {
 		return imagesFailedBefore(name)
 	}
-	_, err = m.switchRevision(ctx, record, control.Switch{Retry: true}, false, by) // the user asks for these images again
+	_, err = m.switchRevision(ctx, record, control.Switch{Retry: true}, "", by) // the user asks for these images again
 	return err
 }
 

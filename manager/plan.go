@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/internal/control"
@@ -42,7 +41,8 @@ type planner struct {
 	keys     string // the environment whose keys open encrypted files: the source's own, whatever the request says
 	dryRun   bool   // false for an apply
 
-	planned map[swarm.StackName]*swarm.Stack
+	standing []*candidate // stacks that keep waiting for their pending plan
+	planned  map[swarm.StackName]*swarm.Stack
 }
 
 func (p *planner) plan(ctx context.Context) (result control.PlanResult, err error) {
@@ -73,14 +73,15 @@ func (p *planner) plan(ctx context.Context) (result control.PlanResult, err erro
 		return result, err
 	}
 	result.Rules = base.Changes(discovered.Rules)
-	change, err := p.proposal(ctx, commit, discovered, base, &result)
+	change, err := p.judgeCommit(ctx, func(superseded planSet) (*proposal, error) {
+		result.Stacks, p.standing = nil, nil
+		return p.proposal(ctx, commit, discovered, base, superseded, &result)
+	})
 	if err != nil {
 		return result, err
 	}
+	change.candidates = append(change.candidates, p.standing...)
 	p.recordMergeInputs(&result, change.candidates)
-	if err := p.judge(ctx, change); err != nil {
-		return result, err
-	}
 	p.planned = plannedContents(change)
 	for _, c := range change.candidates {
 		c.addFindings(policy.AsWarnings(c.future, c.problem))
@@ -89,31 +90,15 @@ func (p *planner) plan(ctx context.Context) (result control.PlanResult, err erro
 	}
 	result.Stacks = append(result.Stacks, p.removals(ctx, discovered.Stacks, change)...)
 	result.Stacks = slices.DeleteFunc(result.Stacks, func(s control.StackPlan) bool { return p.request.Stack != "" && s.Name != p.request.Stack })
-	if p.request.Dir != "" {
-		omitPlanIDs(result.Stacks)
-	}
 	p.planHolds(discovered.Deploy, result.Stacks)
 	slices.SortFunc(result.Stacks, func(a, b control.StackPlan) int { return cmp.Compare(a.Name, b.Name) })
 	return result, nil
 }
 
-// omitPlanIDs removes the IDs that are derived from a commit, which a directory does not have yet.
-func omitPlanIDs(stacks []control.StackPlan) {
-	const withoutCommit = "p-"
-	for _, stack := range stacks {
-		if problem := stack.Problem; problem != nil && problem.Plan == withoutCommit {
-			problem.Plan = ""
-			problem.Text = strings.ReplaceAll(problem.Text, approveCommand(withoutCommit), "the approve command that `gitswarm status` prints after you push")
-		}
-	}
-}
-
 // proposal returns what the planned commit would propose. The base rules are those that count now.
-func (p *planner) proposal(ctx context.Context, commit *gitsync.Commit, discovered gitsync.Discovered, base *rulefile.Set, result *control.PlanResult) (_ *proposal, err error) {
+func (p *planner) proposal(ctx context.Context, commit *gitsync.Commit, discovered gitsync.Discovered, base *rulefile.Set, superseded planSet, result *control.PlanResult) (_ *proposal, err error) {
 	change := &proposal{view: p.view, source: p.source, revision: p.onSourceBranch(commit), kept: len(discovered.Stacks), deploy: discovered.Deploy}
-	change.reopened = reopenedPlans(p.view, p.source, discovered.Stacks, func(f gitsync.Found, record swarm.StackRecord) bool {
-		return !sameInputs(commit.Tree, f, record)
-	})
+	change.superseded = superseded
 	cache := newSourceCache(commit.Tree)
 	if change.candidates, err = p.candidates(ctx, commit, discovered.Stacks, cache, result); err != nil {
 		return nil, err
@@ -136,11 +121,18 @@ func (p *planner) proposal(ctx context.Context, commit *gitsync.Commit, discover
 		}
 	}
 	change.setAside = func(context.Context) error {
+		var judged []*candidate
 		for _, c := range change.candidates {
-			c.planUntouched(commit.Tree, p.request.Ref == "" && p.request.Dir == "", change.pendingPlan(c.record))
+			c.planUntouched(commit.Tree, p.request.Ref == "" && p.request.Dir == "", change.stands(c.record))
 			c.askForNewcomer()
 			c.refuseConflicts(result.Merge)
+			if change.stands(c.record) && sameInputs(commit.Tree, c.found, c.record) { // the push would not judge it either
+				p.standing = append(p.standing, c)
+			} else {
+				judged = append(judged, c)
+			}
 		}
+		change.candidates = judged
 		return nil
 	}
 	return change, nil
@@ -307,6 +299,7 @@ func (p *planner) stack(ctx context.Context, c *candidate, declared []swarm.Allo
 	plan.Plan, plan.Interrupted = reconciler.Diff(stackView), reconciler.Interrupted(stackView)
 	plan.Findings = append(slices.Clip(plan.Findings), c.quorumHints(stackView, plan.Plan)...)
 
+	stackView = p.asPlaced(c, stackView)
 	stackView.Planned = p.planned
 	for _, line := range p.placer.PlanHandovers(p.view, stackView) {
 		plan.Waits = append(plan.Waits, c.loaded.Hide(line))
@@ -355,9 +348,7 @@ func (p *planner) removals(ctx context.Context, found []gitsync.Found, change *p
 		if p.view.Keyspace(record.Name).KeyCount() > 0 {
 			plan.Plan.Steps[0].Why += "; its keys in the key-value store are kept for 7 days"
 		}
-		if record.Accepted.Content != "" && slices.ContainsFunc(change.removed, func(r swarm.StackRecord) bool { return r.Name == record.Name }) {
-			plan.Problem = change.asked
-		}
+		plan.Problem = change.asked[record.Name]
 		for _, kept := range change.keptStacks {
 			if kept.record.Name == record.Name {
 				plan.Problem = &swarm.Problem{Kind: swarm.ProblemWaiting, Text: kept.reason}

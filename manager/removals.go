@@ -15,6 +15,9 @@ import (
 // and holds back the stacks that need approval.
 func (r *renderer) guardRemovals(ctx context.Context, p *proposal) error {
 	view, source := p.view, p.source
+	if p.consent.by == byPendingPlan { // the stacks may have gained data while they waited
+		return r.askForRemovals(ctx, p, "")
+	}
 	if source.ID == "" {
 		return nil
 	}
@@ -23,10 +26,9 @@ func (r *renderer) guardRemovals(ctx context.Context, p *proposal) error {
 	if err := r.collectRemoved(ctx, view, p, &d); err != nil {
 		return err
 	}
-	shrinking, shrunk := make(map[swarm.StackName]bool), []swarm.ServiceID(nil)
+	var shrunk []swarm.ServiceID
 	for _, candidate := range p.candidates {
 		if removed := candidate.removedServices(); len(removed) > 0 && candidate.proceeds() {
-			shrinking[candidate.found.Name] = true
 			shrunk = append(shrunk, removed...)
 			d.Keeping = d.Keeping || slices.ContainsFunc(removed, candidate.hadVolumes)
 		}
@@ -49,36 +51,48 @@ func (r *renderer) guardRemovals(ctx context.Context, p *proposal) error {
 		p.removals = swarm.Removal{At: r.now(), Stacks: len(d.Stacks), Services: len(d.Services)}
 		return nil
 	}
-	if policy.JudgeDeletions(d.OfStaying(shrunk)).Answer != swarm.Ask { // the service removals need no approval on their own
-		p.removals, shrinking = swarm.Removal{At: r.now(), Services: len(shrunk)}, nil
+	staying := policy.JudgeDeletions(d.OfStaying(shrunk))
+	if staying.Answer != swarm.Ask { // the service removals need no approval on their own
+		p.removals = swarm.Removal{At: r.now(), Services: len(shrunk)}
 	}
-	plan := p.removalPlan(len(shrinking) > 0)
-	p.asked = &swarm.Problem{Kind: swarm.ProblemApproval, Text: verdict.Why + "; run " + approveCommand(plan), Plan: plan}
 	for _, c := range p.candidates {
-		switch {
-		case c.problem == nil && (!source.Approved || shrinking[c.found.Name]):
-			c.problem, c.endangers = new(*p.asked), true
-		case shrinking[c.found.Name]:
-			c.ask(verdict.Why, "")
+		var risks []swarm.Risk
+		if !source.Approved {
+			risks = append(risks, swarm.Risk{Code: swarm.RiskFirstDeployment, Text: staying.Why})
+		}
+		for _, id := range c.removedServices() {
+			risks = append(risks, swarm.Risk{Code: swarm.RiskRemovedService, Service: id.Name(), Text: staying.Why})
+		}
+		if staying.Answer == swarm.Ask && (c.problem == nil || c.asks()) {
+			c.ask("", risks...)
 		}
 	}
-	return nil
+	return r.askForRemovals(ctx, p, verdict.Why)
 }
 
-// removalPlan returns the ID of the plan for a proposal's removals. If it only repeats removals that are
-// pending, they keep their plan, which may hold other stacks too.
-func (p *proposal) removalPlan(removesServices bool) string {
-	var plans []string
+// askForRemovals makes the deployed stacks that a proposal removes wait for approval.
+func (r *renderer) askForRemovals(ctx context.Context, p *proposal, why string) error {
+	p.asked = make(map[swarm.StackName]*swarm.Problem)
 	for _, record := range p.removed {
-		if record.Accepted.Content != "" {
-			plans = append(plans, p.pendingPlan(record))
+		stack, err := r.content(ctx, record.Accepted.Content)
+		if err != nil {
+			return err
 		}
+		if stack == nil {
+			continue
+		}
+		risks := []swarm.Risk{{Code: swarm.RiskRemovedStack, Text: "this change removes stack " + string(record.Name)}}
+		for _, data := range p.abandonedData(stack) {
+			risks = append(risks, swarm.Risk{Code: swarm.RiskAbandonedData, Data: data, Text: "no service would use the data in " + data})
+		}
+		if p.view.Keyspace(record.Name).KeyCount() > 0 && !ownsVolumes(p.view, record.Name, stack) { // else they go with the volumes
+			risks = append(risks, swarm.Risk{Code: swarm.RiskDeletedKeys, Text: "its keys in the key-value store would be deleted after 7 days"})
+		}
+		problem := withRisks(nil, record.Name, "", risks...)
+		problem.Text, problem.Promised = why+"; ", promisedTo(record)
+		p.asked[record.Name] = problem
 	}
-	if plans = slices.Compact(plans); len(plans) == 1 && plans[0] != "" && !removesServices {
-		return plans[0]
-	}
-	commit := p.revision.Commit()
-	return "p-" + commit[:min(8, len(commit))]
+	return nil
 }
 
 // collectRemoved adds to d the stacks that the commit removes, except those that were never

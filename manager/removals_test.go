@@ -30,13 +30,14 @@ func TestServiceRemovalDoesNotWaitForStackRemoval(t *testing.T) {
 	}
 }
 
-func TestPlanOfADirectoryPrintsNoEmptyID(t *testing.T) {
+func TestPlanOfADirectoryHasTheIDOfThePush(t *testing.T) {
 	s := siteWithData(t)
 	dir := t.TempDir()
 	must(t, os.CopyFS(filepath.Join(dir, "keep"), os.DirFS(filepath.Join(s.repo, "keep"))))
 	result, err := s.manager.Plan(t.Context(), control.PlanRequest{Dir: dir})
 	must(t, err)
-	if p := result.Stacks[len(result.Stacks)-1].Problem; p == nil || p.Plan != "" || !strings.HasSuffix(p.Text, "after you push") {
+	s.push(map[string]string{"shop/compose.yaml": ""})
+	if p := result.Stacks[len(result.Stacks)-1].Problem; p == nil || p.Plan != s.asks("shop", "removes stack shop") {
 		t.Errorf("got the problem %+v", p)
 	}
 }

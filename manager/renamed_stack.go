@@ -16,31 +16,10 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// askIfRenamed requires approval for a new stack that may be an existing stack under a new name.
-// After such a rename, the new stack's volumes would start empty and the old stack's volumes would
-// be deleted. A stack that returns to git finds the volumes that it left.
-func (r *renderer) askIfRenamed(view *store.View, c *candidate) {
-	for _, volume := range c.stack.Volumes {
-		own := view.CopiesOf(swarm.NewVolumeID(c.found.Name, volume.Name))
-		restored := slices.ContainsFunc(own, func(v swarm.KeptVolume) bool { return v.Current() && !v.Asked })
-		if restored || volume.External || volume.ID != "" || volume.Was != "" {
-			continue
-		}
-		orphan, node := r.findOrphanedVolume(view, c, volume.Name)
-		if orphan == "" {
-			continue
-		}
-		was := swarm.ServiceID(orphan).Stack()
-		c.ask(fmt.Sprintf("this new stack would start with an empty volume %s, while removed stack %s leaves data in volume %s on %s", volume.Name, was, orphan, node),
-			fmt.Sprintf("if this is a rename, add `x-gitswarm: {was: %s}` to the Compose file to keep the data, or `name: %[1]s` to keep the name too", was))
-		return
-	}
-}
-
 // askIfLocalRenamed requires approval if git gives a stack another name than `up` did, because it
 // would start with empty volumes.
 func (r *renderer) askIfLocalRenamed(ctx context.Context, view *store.View, c *candidate) error {
-	if c.endangers || c.origin.Source == "" || len(c.stack.Volumes) == 0 {
+	if c.holdsOthers() || c.origin.Source == "" || len(c.stack.Volumes) == 0 {
 		return nil
 	}
 	for _, local := range view.Stacks() {
@@ -60,28 +39,14 @@ func (r *renderer) askIfLocalRenamed(ctx context.Context, view *store.View, c *c
 			})
 		})
 		if leavesVolume || leavesDirectory {
-			c.ask(fmt.Sprintf("this stack would not use the data of %s, which `gitswarm up` started", local.Name),
-				fmt.Sprintf("to keep the data, add `name: %s` to the Compose file", local.Name))
+			c.ask(fmt.Sprintf("to keep the data, add `name: %s` to the Compose file", local.Name), swarm.Risk{
+				Code: swarm.RiskUndeclaredRename, Data: string(local.Name),
+				Text: fmt.Sprintf("this stack would not use the data of %s, which `gitswarm up` started", local.Name),
+			})
 			return nil
 		}
 	}
 	return nil
-}
-
-// findOrphanedVolume looks for a volume with the given name whose stack was removed by this or an
-// earlier commit. It returns the volume and its node.
-func (r *renderer) findOrphanedVolume(view *store.View, c *candidate, name string) (swarm.VolumeID, string) {
-	for _, volume := range view.Volumes() {
-		known, stack := view.VolumeName(volume.ID), view.VolumeOwner(volume.ID)
-		removed := !volume.Orphan.IsZero() || slices.ContainsFunc(c.removed, func(s swarm.StackRecord) bool { return s.Name == stack })
-		if !removed || stack == c.found.Name || known != swarm.NewVolumeID(stack, name) || ownership.Owns(c.stack, volume.ID) || !volume.Dropped.IsZero() || volume.Moved() || volume.Asked {
-			continue
-		}
-		if node := r.holdsData(view, volume.ID, false); node != "" {
-			return known, node
-		}
-	}
-	return "", ""
 }
 
 // findFormerNames notes which stack each new one continues. That must be known before it is loaded,
@@ -123,15 +88,6 @@ func (c *candidate) formerName() swarm.StackName {
 	return cmp.Or(c.former, c.stack.Was)
 }
 
-// renameIsStale reports whether a rename waits for approval although the former stack has changed since.
-func renameIsStale(view *store.View, record swarm.StackRecord) bool {
-	if record.Transfer == nil || record.Problem == nil || record.Problem.Plan == "" {
-		return false
-	}
-	former, _ := view.Stack(record.Transfer.From)
-	return former.Accepted.Content != "" && record.Transfer.Revisions[former.Accepted.Content] == ""
-}
-
 // continueFormer makes a renamed stack a change of its former one, which it is compared with from then
 // on. It refuses a rename that would lose something.
 func (r *renderer) continueFormer(ctx context.Context, view *store.View, source swarm.SourceID, c *candidate, inCommit bool) error {
@@ -149,7 +105,7 @@ func (r *renderer) continueFormer(ctx context.Context, view *store.View, source 
 		return nil
 	}
 	c.transfer = &swarm.Transfer{From: c.former, Revisions: make(map[swarm.Digest]swarm.Digest)}
-	former.Head = former.Accepted // a commit that waits is replaced by this one; see renameIsStale
+	former.Head = former.Accepted // a commit that waits is replaced by this one
 	for _, digest := range contentsOf(former) {
 		if digest == "" || c.transfer.Revisions[digest] != "" {
 			continue
@@ -252,4 +208,20 @@ func (p *planner) viewBefore(ctx context.Context, c *candidate) (reconciler.View
 		view.Tasks[i].Service = swarm.NewServiceID(c.found.Name, task.Service.Name())
 	}
 	return view, found, err
+}
+
+// asPlaced returns a planned stack under the name by which the cluster knows its ports, addresses and tasks.
+// A rename takes those along, so they are not in its way.
+func (p *planner) asPlaced(c *candidate, view reconciler.View) reconciler.View {
+	former, exists := p.view.Stack(cmp.Or(c.transfer, &swarm.Transfer{}).From)
+	if !exists {
+		return view
+	}
+	view.Record.Name, view.Tasks = former.Name, p.view.Tasks(former.Name)
+	for _, stack := range []**swarm.Stack{&view.Accepted, &view.Previous, &view.Healthy} {
+		if *stack != nil {
+			*stack = new(ownership.Bind(**stack, former.Name, func(id swarm.VolumeID) swarm.VolumeID { return id }))
+		}
+	}
+	return view
 }

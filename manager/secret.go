@@ -84,6 +84,10 @@ func (c *candidate) redact() {
 	c.restoreGrantCommands(c.loaded.Findings)
 	if c.problem != nil {
 		c.problem.Text = c.hideProblem(c.problem)
+		c.problem.Risks = slices.Clone(c.problem.Risks) // a plan shares them with the state
+		for i, risk := range c.problem.Risks {
+			c.problem.Risks[i].Text = c.hideProblem(&swarm.Problem{Kind: c.problem.Kind, Text: risk.Text})
+		}
 		c.loaded.HideFindings(c.problem.Refuse)
 		c.restoreGrantCommands(c.problem.Refuse)
 		if len(c.problem.Refuse) > 0 {

@@ -3,7 +3,6 @@ package manager
 import (
 	"context"
 	"log/slog"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -36,9 +35,6 @@ type clusterState struct {
 	log      *slog.Logger
 
 	allocating, admitting state.Mutex // those of state
-
-	// outdatedPlans has the IDs of pending plans whose approval was refused, until they are made again.
-	outdatedPlans sync.Map
 
 	attached attachedRuns
 	updates  imageUpdates

@@ -84,10 +84,10 @@ func TestRollbackToTheWorkTreeNeedsApprovalUnlessItKeepsTheVolume(t *testing.T) 
 		must(t, mounts.Write(hostmounts.Path(s.config.DataDir, "shop")))
 		c, err := s.manager.storedCandidate(t.Context(), "shop", record, swarm.Rendered{})
 		must(t, err)
-		c.stack, c.changes, c.switches = local, true, true
-		must(t, s.manager.guardData(t.Context(), &proposal{view: s.config.Store.View(), candidates: []*candidate{c}}))
-		if c.endangers != test.asks {
-			t.Errorf("%s: needs approval: %t, want %t", name, c.endangers, test.asks)
+		c.stack, c.changes = local, true
+		must(t, s.manager.guardData(t.Context(), &proposal{view: s.config.Store.View(), candidates: []*candidate{c}, consent: consent{by: bySwitch}}))
+		if c.asks() != test.asks {
+			t.Errorf("%s: needs approval: %t, want %t", name, c.asks(), test.asks)
 		}
 	}
 }

@@ -99,6 +99,12 @@ type Problem struct {
 
 	InUse bool `cbor:"-" json:"-"` // the commit removes a network that other stacks use; not stored
 
+	// Promised are the volumes that other stacks have given up for an earlier commit of this stack, which was
+	// admitted and never deployed. Each blocked commit passes them on to the next.
+	Promised []VolumeID `cbor:"365,keyasint,omitempty" json:",omitempty"`
+	// Superseded is set if the commit will never be deployed, because a later one renames the stack.
+	Superseded bool `cbor:"366,keyasint,omitempty" json:",omitempty"`
+
 	Builds []string `cbor:"215,keyasint,omitempty"` // IDs, for ProblemBuilding and ProblemBuildFailed
 
 	// Volumes are those that a refused commit refers to, as far as it could be read. For an approval, they

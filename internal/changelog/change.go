@@ -125,6 +125,9 @@ type Part struct {
 	Risks    []swarm.Risk `cbor:"7,keyasint,omitempty"`
 	Approval Approval     `cbor:"8,keyasint,omitzero"`
 
+	// Earlier are the last few plans that the part waited for before, as when variables changed its content.
+	Earlier []Shown `cbor:"30,keyasint,omitempty"`
+
 	// FirstRollout is the ID of the earliest rollout that can carry out the part. It is zero until To is accepted.
 	FirstRollout uint64 `cbor:"9,keyasint,omitempty"`
 	Rollout      uint64 `cbor:"10,keyasint,omitempty"` // the ID of the one that does; zero if none has begun

@@ -30,7 +30,9 @@ func Follow(kind Kind, part Part, stack Stack) Part {
 	if stack.Name != "" {
 		part.Key = KeyOf(stack.StackRecord)
 	}
+	before := part
 	state := part.followJoint(kind, stack, part.follow(kind, stack))
+	part.keepEarlierPlan(before)
 	proceeds := state.Outcome == Pending || state.Outcome == Running
 	scalesAnyway := kind == Scale && !stack.IsStopped()
 	if proceeds && stack.Frozen() && !stack.Leaves() && !scalesAnyway {
@@ -196,6 +198,9 @@ func OfPhase(phase swarm.Phase, why string) State {
 
 // blockedBy returns the state of a part that the stack's problem keeps from being accepted.
 func (p *Part) blockedBy(stack Stack) State {
+	if stack.Problem.Superseded {
+		return State{Outcome: Superseded, Reason: stack.Problem.Text}
+	}
 	switch problem := stack.Problem; problem.Kind {
 	case swarm.ProblemLoad, swarm.ProblemPolicy:
 		return State{Failed, Refused, refusalOf(problem)}

@@ -1,9 +1,9 @@
 package control
 
 import (
-	"crypto/sha256"
 	"fmt"
 
+	"github.com/gitswarm/gitswarm/internal/approval"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -15,21 +15,21 @@ type Switch struct {
 	Rollout uint64 // of a rollback, instead of To: the ID of a retained rollout
 }
 
-// Plan returns the ID by which `gitswarm approve` confirms the switch. Nothing is stored for it: the
-// ID is derived from the stack's state, and therefore expires with the next commit or rollout.
-func (s Switch) Plan(record swarm.StackRecord) string {
-	sum := sha256.Sum256(fmt.Appendln(nil, record.Name, record.Head.Content, record.Accepted.Content, record.Rollout.ID, s.Retry, s.To, s.Rollout))
-	return fmt.Sprintf("p-%x", sum[:5])
+// Member returns the switch as the member of a plan, without its risks. Nothing is stored for such a plan:
+// the stack's state stands for the content, so the ID expires with the next commit or rollout.
+func (s Switch) Member(record swarm.StackRecord) approval.Member {
+	state := fmt.Sprintln(record.Head.Content, record.Accepted.Content, record.Rollout.ID, s)
+	return approval.Member{Stack: record.Name, Content: swarm.Digest(state)}
 }
 
-// FindSwitch returns the switch of a stack that has the given plan ID.
+// FindSwitch returns the switch of a stack that a plan ID was issued for. Its risks may have changed since.
 func FindSwitch(record swarm.StackRecord, plan string) (Switch, bool) {
 	all := []Switch{{Retry: true}, {}}
 	for _, ended := range record.History {
 		all = append(all, Switch{To: ended.To.Revision}, Switch{Rollout: ended.ID})
 	}
 	for _, s := range all {
-		if s.Plan(record) == plan {
+		if approval.HasContents(plan, s.Member(record)) {
 			return s, true
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/api/access"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
@@ -151,12 +152,26 @@ func (s *Server) checkPlanScope(ctx context.Context, plan string) error {
 		}
 	}
 	switch {
+	case !own && !foreign && s.showedPlan(caller.Source, plan): // the manager explains what superseded it
 	case !own:
 		return NotFound(fmt.Sprintf("plan %q not found in %s", plan, caller.Restriction()), "run `gitswarm status` to see pending plans")
 	case foreign:
 		return Fail(http.StatusForbidden, "plan "+plan+" also changes stacks outside "+caller.Restriction(), "ask a cluster-wide operator to approve it")
 	}
 	return nil
+}
+
+// showedPlan reports whether one of a source's latest changes has waited for a plan.
+func (s *Server) showedPlan(source swarm.SourceID, plan string) bool {
+	showed := func(part *changelog.Part) bool { _, found := part.Unapproved(plan); return found }
+	changes := records(s.View())
+	const depth = 1000
+	for id := changes.LastChange(); id > 0 && changes.LastChange()-id < depth; id-- {
+		if change, _ := changes.Change(id); change.Source == source && slices.ContainsFunc(change.Parts, showed) {
+			return true
+		}
+	}
+	return false
 }
 
 // imageScope returns the source that the stack of a pushed image must belong to, or "" for any.

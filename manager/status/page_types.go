@@ -3,6 +3,8 @@ package status
 import (
 	"strings"
 	"time"
+
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // Runtime is how a stack runs, whatever git says.
@@ -183,6 +185,8 @@ type StackProblem struct {
 	Findings []Finding `json:"findings,omitempty"`
 
 	Hold *Hold `json:"hold,omitempty"`
+
+	RiskCodes []swarm.RiskCode `json:"riskCodes,omitempty" doc:"kinds of risks that need approval, such as hidden-data"`
 }
 
 // InFindings reports whether the findings say the same as the text, with the place.

@@ -49,9 +49,14 @@ func ProblemOf(problem *swarm.Problem) *StackProblem {
 	if problem == nil {
 		return nil
 	}
+	var codes []swarm.RiskCode
+	for _, risk := range problem.Risks {
+		codes = append(codes, risk.Code)
+	}
+	slices.Sort(codes)
 	return &StackProblem{
 		Kind: string(problem.Kind), Text: problem.Text, Since: problem.Since,
-		Plan: problem.Plan, Findings: FindingsOf(problem.Refuse), Hold: holdOf(problem),
+		Plan: problem.Plan, Findings: FindingsOf(problem.Refuse), Hold: holdOf(problem), RiskCodes: slices.Compact(codes),
 	}
 }
 

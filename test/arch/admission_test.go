@@ -18,7 +18,7 @@ func TestOnlyAdmissionChangesWhatRuns(t *testing.T) {
 		name, ok := e.(*ast.Ident)
 		return ok && (name.Name == "AcceptStacks" || name.Name == "Operate")
 	}
-	entrances := []string{"Admit", "admit", "admitAs", "write"}
+	entrances := []string{"Admit", "admit", "admitAs", "proposalOf", "write"}
 	admitted, files := 0, token.NewFileSet()
 	err := filepath.WalkDir("../..", func(path string, entry fs.DirEntry, err error) error {
 		if err == nil && entry.IsDir() && slices.Contains([]string{"../../test", "../../internal/testutil", "../../bin", "../../.git"}, path) {

@@ -440,7 +440,7 @@ func (r *released) expectDeployments() {
 	r.run("resume", "news")
 	r.wait("status", "news")
 	output, _ := r.Run(r.t.Context(), "status") // exits with 1 because stacks have problems
-	r.run("approve", regexp.MustCompile(`\bp-[0-9a-f]{8}\b`).FindString(output))
+	r.run("approve", regexp.MustCompile(`\bp-[0-9a-f]{8,}\b`).FindString(output))
 	r.wait("status", "tools")
 
 	repo := &lab.Repo{Bare: r.srv("stacks.git"), Work: filepath.Join(r.Dir, "work")}

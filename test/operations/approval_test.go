@@ -17,12 +17,6 @@ type request struct {
 	risks   []risk
 }
 
-// isLedByOther reports whether another stack is the first that needs the approval for a reason of its own.
-func (r request) isLedByOther(stack string) bool {
-	at := slices.IndexFunc(r.risks, func(r risk) bool { return !strings.HasPrefix(r.text, "the same change needs approval") })
-	return at >= 0 && r.risks[at].stack != stack
-}
-
 // review is a plan that the user has seen and not yet approved.
 type review struct{ first, latest request }
 
@@ -107,9 +101,7 @@ func (w *world) noteConfirmation(c *command) {
 	}
 	id := planID.FindString(strings.Join(c.operands, " "))
 	r := w.reviews[id]
-	if _, asksAgain := c.requests()[id]; asksAgain {
-		delete(w.reviews, id) // the approval was refused with new reasons, which the user reviews
-	} else if r != nil && c.exit != 1 && !c.wasRefused() {
+	if r != nil && c.exit != 1 && !c.wasRefused() {
 		delete(w.reviews, id)
 		w.checkConsent(id, r)
 		w.data.confirm(r.latest.message)
@@ -122,7 +114,7 @@ func (w *world) noteConfirmation(c *command) {
 func (w *world) checkConsent(id string, r *review) {
 	for _, now := range r.latest.risks {
 		added := !slices.Contains(r.first.risks, now)
-		if w.applies("consent", skipIf(added && r.first.isLedByOther(now.stack), riskJoinsReviewedPlan)) && added {
+		if w.applies("consent") && added {
 			w.fail("consent", "%s was reviewed as %q, and also approved %q", id, r.first.risks, now)
 		}
 	}

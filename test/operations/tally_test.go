@@ -49,7 +49,7 @@ func (o observation) skipUnlessAtRest(stack string) exemption {
 // applies counts one occasion for a check, and reports whether no exemption holds.
 func (w *world) applies(check string, exemptions ...exemption) bool {
 	for _, reason := range exemptions {
-		if reason != "" && reason != w.revoked {
+		if reason != "" {
 			w.checks.add(check, reason, 1)
 			return false
 		}

@@ -70,7 +70,6 @@ type world struct {
 	reviews        map[string]*review // by plan ID
 	secondWriters  []secondWriter
 	stoppedHealthy map[string]bool // whether a stack was healthy when it was last stopped
-	revoked        exemption       // a known fault that this sequence does not tolerate
 
 	script   []string
 	label    string // what the current step is, without its arguments

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -205,7 +206,7 @@ func writeFound(a *cli.App, source status.Source, page status.Status, plan contr
 	}
 	plans := plansToApprove(page, source.ID)
 	for i, planned := range plan.Stacks {
-		if p := planned.Problem; p != nil && p.Plan != "" && strings.HasPrefix(swarm.Revision(source.Head).Commit(), strings.TrimPrefix(p.Plan, "p-")) {
+		if p := planned.Problem; p != nil && slices.Equal(p.RiskCodes, []swarm.RiskCode{swarm.RiskFirstDeployment}) {
 			plan.Stacks[i].Problem = nil // the approval of the first deployment, which is named below
 		}
 	}

@@ -16,6 +16,8 @@ func approveCommand(a *cli.App) *cobra.Command {
 		Short: "Approve a pending deployment plan",
 		Long: "Approve a pending deployment plan. To find the plan's ID, run `gitswarm status`, which lists the pending\n" +
 			"plans. To approve all new stacks in a commit, pass the commit instead of PLAN.\n\n" +
+			"An ID covers exactly the contents and risks that were shown with it. If they have changed since, the\n" +
+			"command deploys nothing, and prints what has changed and the current ID.\n\n" +
 			"Manual approval is required for:\n\n" +
 			"  - the first deployment from a source\n" +
 			"  - a commit that removes a large part of what is deployed, or detaches a service from its data\n" +

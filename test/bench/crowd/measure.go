@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"time"
 
@@ -129,7 +130,7 @@ func (s *stage) settled(ctx context.Context, commit string) error {
 	wait := []string{"status", "--wait", "--revision", commit, "--timeout", patience.String()}
 	text, exit := h.Run(ctx, wait...)
 	if exit == awaitsApproval {
-		if _, err := lab.Typed(ctx)(h, "approve", "p-"+commit[:8]); err != nil {
+		if _, err := lab.Typed(ctx)(h, "approve", regexp.MustCompile(`\bp-[0-9a-f]{8,}`).FindString(text)); err != nil {
 			return err
 		}
 		text, exit = h.Run(ctx, wait...)

@@ -1,0 +1,120 @@
+package manager
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/gitswarm/gitswarm/manager/internal/revisions"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// A pending plan never changes. It keeps its ID while commits leave its stacks alone and it can still be
+// carried out. Otherwise it is superseded as a whole: all of its stacks are judged as part of the new commit.
+
+// planSet is a set of plan IDs.
+type planSet map[string]bool
+
+// pendingPlan returns the plan that a stack's newest commit waits for, or "".
+func pendingPlan(record swarm.StackRecord) string {
+	if record.Problem == nil {
+		return ""
+	}
+	return record.Problem.Plan
+}
+
+// stands reports whether a stack waits for a plan that the proposal does not supersede.
+func (p *proposal) stands(record swarm.StackRecord) bool {
+	return pendingPlan(record) != "" && !p.superseded[pendingPlan(record)]
+}
+
+// judgeCommit loads and judges a commit, and does so again whenever it turns out to supersede a plan.
+func (r *renderer) judgeCommit(ctx context.Context, load func(superseded planSet) (*proposal, error)) (*proposal, error) {
+	superseded := planSet{}
+	for {
+		p, err := load(superseded)
+		if err == nil {
+			err = r.judge(ctx, p)
+		}
+		if err != nil {
+			return nil, err
+		}
+		more, err := r.supersededBy(ctx, p)
+		if err != nil || len(more) == 0 {
+			return p, err
+		}
+		maps.Copy(superseded, more)
+	}
+}
+
+// supersededBy returns the plans of its source that a judged proposal cannot leave as they are.
+func (r *renderer) supersededBy(ctx context.Context, p *proposal) (planSet, error) {
+	altered, plans := p.alteredStacks(), planSet{}
+	extendsFirst := !p.source.Approved && slices.ContainsFunc(p.candidates, (*candidate).asks)
+	for record := range p.view.EachStack() {
+		if plan := pendingPlan(*record); record.Source == p.source.ID && p.stands(*record) {
+			plans[plan] = plans[plan] || altered[record.Name] || extendsFirst
+		}
+	}
+	for plan, superseded := range plans {
+		if superseded {
+			continue
+		}
+		if possible, err := r.remainsPossible(ctx, plan, p); err != nil {
+			return nil, err
+		} else if possible {
+			delete(plans, plan)
+		}
+	}
+	return plans, nil
+}
+
+// alteredStacks returns the stacks about which a judged proposal says something new.
+func (p *proposal) alteredStacks() map[swarm.StackName]bool {
+	altered := maps.Clone(p.renamed)
+	for _, c := range p.candidates {
+		altered[c.found.Name] = true
+	}
+	for _, kept := range p.keptStacks {
+		altered[kept.record.Name] = true
+	}
+	for _, record := range p.removed {
+		altered[record.Name] = p.asked[record.Name] != record.Problem
+	}
+	return altered
+}
+
+// remainsPossible reports whether admission would refuse no part of a pending plan after a proposal. Risks
+// are left to the approval, because a node that is slow to answer must not change a plan's ID.
+func (r *renderer) remainsPossible(ctx context.Context, plan string, after *proposal) (bool, error) {
+	p, err := r.proposalOf(ctx, store.Command{Operate: &store.Operate{Approve: plan}}, consent{by: byPendingPlan})
+	if errors.Is(err, store.ErrNotFound) { // it has just been approved
+		return true, nil
+	}
+	if err == nil {
+		p.beside = after.candidates
+		for _, c := range p.candidates {
+			c.approved = true
+		}
+		err = r.judge(ctx, p)
+	}
+	if err != nil { // its content may be lost, which loading it again repairs
+		r.log.Warn("cannot check a pending plan", "plan", plan, "err", err)
+		return false, ctx.Err()
+	}
+	return !p.refused(), nil
+}
+
+// withdrawals returns the updates that take former stack names out of superseded plans.
+func (p *proposal) withdrawals() (updates []store.AcceptStack) {
+	for _, name := range slices.Sorted(maps.Keys(p.renamed)) {
+		if record, _ := p.view.Stack(name); p.renamed[name] && p.superseded[pendingPlan(record)] {
+			updates = append(updates, revisions.Update(record, record.Head, &swarm.Problem{
+				Kind: swarm.ProblemWaiting, Text: "a later commit renames the stack", Superseded: true, Promised: promisedTo(record),
+			}))
+		}
+	}
+	return updates
+}

@@ -1,0 +1,114 @@
+package manager
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/gitswarm/gitswarm/internal/approval"
+	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/manager/internal/revisions"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+func (s *site) approvalFails(plan string) error {
+	s.Helper()
+	_, err := s.manager.Approve(s.Context(), plan, "ana")
+	if err == nil {
+		s.Fatalf("%s was approved", plan)
+	}
+	return err
+}
+
+func TestLaterCommitSupersedesAPlanAsAWhole(t *testing.T) {
+	s := siteWithData(t)
+	s.pushAndSync(map[string]string{"blog/compose.yaml": volumeCalled("pg", "")})
+	s.healthy("blog")
+	change := map[string]string{
+		"blog/compose.yaml": volumeCalled("new", ""),
+		"shop/compose.yaml": strings.Replace(volumeCalled("pg", ""), "image:", "command: [a], image:", 1),
+	}
+	s.pullRequest("change", change)
+	planned, err := s.manager.Plan(t.Context(), control.PlanRequest{Ref: "change"})
+	must(t, err)
+	reviewed := planned.Stacks[0].Problem.Plan
+	s.pushAndSync(change)
+	s.lead()
+	s.pushAndSync(map[string]string{"keep/compose.yaml": web("1", "    command: [b]\n")})
+	if s.healthy("keep"); s.asks("shop", "stack blog") != reviewed {
+		t.Fatalf("shop has %+v, want plan %s", s.record("shop").Problem, reviewed)
+	}
+
+	s.pushAndSync(map[string]string{"shop/compose.yaml": volumeCalled("new", "")})
+	s.approve(s.planIn(s.approvalFails(reviewed), "shop has a new risk"))
+	s.settlesOn("blog", "new")
+	s.settlesOn("shop", "new")
+}
+
+func TestVariableSupersedesAPlan(t *testing.T) {
+	s := siteWithData(t)
+	s.pushWeb("1", "    command: [\"${ARGUMENT:-}\"]\n")
+	reviewed := s.asks("shop", "shop/pg")
+	s.setVariable("ARGUMENT", "value")
+	s.until("there is another plan", func(*store.View) bool { return pendingPlan(s.record("shop")) != reviewed })
+	s.approve(s.planIn(s.approvalFails(reviewed), "shop has different content"))
+}
+
+func TestRenameSupersedesThePlanOfTheFormerName(t *testing.T) {
+	s := siteWithData(t)
+	s.push(map[string]string{"shop/compose.yaml": volumeCalled("new", "")})
+	reviewed := s.asks("shop", "shop/pg")
+	s.pushAndSync(map[string]string{"shop/compose.yaml": "", "store/compose.yaml": volumeCalled("new", "") + "x-gitswarm: {was: shop}\n"})
+	s.refuses(s.approvalFails(s.record("store").Head.Revision.Commit()), "no plan with this ID")
+	s.approve(s.planIn(s.approvalFails(reviewed), "store has joined the plan"))
+}
+
+func TestApprovalOfAnEarlierReleaseCoversWhatItsMessageNamed(t *testing.T) {
+	for volume, covers := range map[string]bool{"shop/pg": true, "shop/pg2": false} {
+		t.Run(volume, func(t *testing.T) {
+			s := siteWithData(t)
+			s.pushAndSync(map[string]string{"shop/compose.yaml": volumeCalled("new", "")})
+			record, plan := s.record("shop"), "p-12345678"
+			old := &swarm.Problem{Kind: swarm.ProblemApproval, Plan: plan, Text: "its data stays in volume " + volume + " on n1"}
+			must(t, s.manager.admitUpdate(t.Context(), "", revisions.Update(record, record.Head, old)))
+			s.lead()
+			s.pushAndSync(map[string]string{"keep/compose.yaml": web("1", "    command: [b]\n")})
+			if !covers {
+				plan = s.planIn(s.approvalFails(plan), "remains in volume shop/pg on")
+				s.approvalFails(old.Plan)
+			}
+			s.approve(plan)
+			s.settlesOn("shop", "new")
+		})
+	}
+}
+
+func TestRollbackIsNotApprovedByTheIDOfOtherRisks(t *testing.T) {
+	s := siteWithData(t)
+	s.push(map[string]string{"shop/compose.yaml": volumeCalled("new", "")})
+	s.approve(s.asks("shop", "shop/pg"))
+	s.settlesOn("shop", "new")
+	withoutRisks := approval.ID(control.Switch{}.Member(s.record("shop")))
+	plan := s.planIn(s.approvalFails(withoutRisks), "shop/new")
+	s.approve(plan)
+	view := s.config.Store.View()
+	change, _ := view.Change(view.LastChange())
+	if part := change.Part("shop"); part.Approval.Plan != plan || len(part.Risks) != 1 || part.Risks[0].Data != "shop/new" {
+		t.Errorf("recorded %+v", part)
+	}
+}
+
+func TestPlanOfARenameIsNotBlockedByTheFormerStack(t *testing.T) {
+	s := newSite(t)
+	s.image("1")
+	file := web("1", "    ports: [\"8080:80\", {target: 81, published: 8081, mode: host}]\n"+
+		"networks: {default: {ipam: {config: [{subnet: 172.28.0.0/24}]}}}\n")
+	s.push(map[string]string{"shop/compose.yaml": file})
+	s.healthy("shop")
+	s.pullRequest("rename", map[string]string{"shop/compose.yaml": "", "store/compose.yaml": file + "x-gitswarm: {was: shop}\n"})
+	planned, err := s.manager.Plan(t.Context(), control.PlanRequest{Ref: "rename"})
+	must(t, err)
+	if len(planned.Stacks) != 1 || planned.Stacks[0].Problem != nil {
+		t.Errorf("planned %d stacks, the first with the problem %+v", len(planned.Stacks), planned.Stacks[0].Problem)
+	}
+}
