@@ -195,7 +195,8 @@ func (r *round) needsGiver(p *Part) bool {
 
 func (r *round) mustPrecede(giver *Part) bool {
 	return len(giver.Gives) > 0 && slices.ContainsFunc(giver.After, func(name swarm.StackName) bool {
-		return r.parts[name] != nil && r.needsGiver(r.parts[name])
+		first := r.parts[name]
+		return first != nil && (first.Rollout.Handover.Peer == giver.Name || r.needsGiver(first))
 	})
 }
 

@@ -92,6 +92,7 @@ func TestVerdicts(t *testing.T) {
 		"both are held":      {func(m *move) { has(m.db, swarm.ProblemHeld); m.db.Joint.Waits = true }, ""},
 		"after receiver":     {func(m *move) { m.shop.After = []swarm.StackName{"db"} }, "first"},
 		"after sibling":      {func(m *move) { m.shop.After = []swarm.StackName{"blog"} }, ""},
+		"after domain":       {func(m *move) { m.shop.After, m.blog.Rollout.Handover.Peer = []swarm.StackName{"blog"}, "shop" }, "first"},
 		"expedited":          {func(m *move) { m.shop.Gate = expedited; has(m.blog, swarm.ProblemBuilding) }, ""},
 		"expedited too soon": {func(m *move) { m.shop.Gate = expedited; has(m.db, swarm.ProblemBuilding) }, "held()"},
 		"released":           {(*move).release, ""},
