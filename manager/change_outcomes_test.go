@@ -58,7 +58,7 @@ func TestEachCommandIsOneChange(t *testing.T) {
 	s, ctx := newSite(t), t.Context()
 	s.image("1")
 	s.image("2")
-	const env = "    environment: [KEY]\n"
+	const env = "    environment: [\"KEY=${KEY:-}\"]\n"
 	s.push(map[string]string{"shop/compose.yaml": web("1", env)})
 	s.healthy("shop")
 	last := s.wantOutcome(s.pushChange(map[string]string{"shop/compose.yaml": web("2", env)}).ID, changelog.Succeeded).ID

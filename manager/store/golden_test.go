@@ -89,7 +89,7 @@ func commandNames() []string {
 	var names []string
 	v := reflect.TypeFor[Command]()
 	for i := range v.NumField() {
-		if kind := v.Field(i).Type.Kind(); kind == reflect.Pointer || kind == reflect.Slice {
+		if kind := v.Field(i).Type.Kind(); (kind == reflect.Pointer || kind == reflect.Slice) && v.Field(i).Name != "Change" {
 			names = append(names, v.Field(i).Name)
 		}
 	}
@@ -100,6 +100,9 @@ func commandNames() []string {
 func filled(name string) Command {
 	c := Command{At: noon, By: "ana"}
 	fill(reflect.ValueOf(&c).Elem().FieldByName(name), name)
+	if name == "SettleChange" { // Change is no command, and the entries of releases cannot have it
+		fill(reflect.ValueOf(&c.Change).Elem(), "Change")
+	}
 	return c
 }
 
