@@ -37,7 +37,7 @@ func handoverSite(t *testing.T) *site {
 	s.propose(store.Command{PutNode: &node})
 	s.push(map[string]string{
 		"gitswarm.yaml":      "networks: [{name: edge}]\n",
-		"shop/compose.yaml":   frontends(frontend("web", "0s", 1), frontend("side", "0s", 0)),
+		"shop/compose.yaml":  frontends(frontend("web", "0s", 1), frontend("side", "0s", 0)),
 		"other/compose.yaml": frontends(frontend("web", "0s", 2)),
 	})
 	s.healthy("shop")
@@ -160,7 +160,7 @@ func TestASiteStaysIfItsReceiverIsRefused(t *testing.T) {
 	side := frontend("side", "0s", 0)
 	for server, followUp := range map[swarm.ServiceID]map[string]string{
 		"next/web": {"next/compose.yaml": frontends(frontend("web", "0s", 1))},
-		"shop/web":  {"next/compose.yaml": "", "shop/compose.yaml": frontends(frontend("web", "0s", 1), side)},
+		"shop/web": {"next/compose.yaml": "", "shop/compose.yaml": frontends(frontend("web", "0s", 1), side)},
 	} {
 		t.Run(string(server), func(t *testing.T) {
 			s := handoverSite(t)
@@ -188,7 +188,7 @@ func TestPlanShowsAHandover(t *testing.T) {
 	s := handoverSite(t)
 	s.git(s.repo, "checkout", "-qb", "move")
 	s.push(map[string]string{
-		"shop/compose.yaml":  frontends(frontend("web", "0s", 0), frontend("side", "0s", 0)),
+		"shop/compose.yaml": frontends(frontend("web", "0s", 0), frontend("side", "0s", 0)),
 		"next/compose.yaml": frontends(frontend("web", "0s", 1)),
 	})
 	result, err := s.manager.Plan(t.Context(), control.PlanRequest{Ref: "move", Stack: "next"})
