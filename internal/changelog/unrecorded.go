@@ -21,8 +21,8 @@ func Unrecorded(before, after swarm.StackRecord, open []Part) (Kind, *Part) {
 		if part.Removes = true; begins && !covered(func(p Part) bool { return p.Removes }) {
 			return kindOfRemoval(after), part
 		}
-	case after.Accepted.Content != before.Accepted.Content:
-		if !covered(func(p Part) bool { return p.Accepted() && p.To.Content == after.Accepted.Content }) {
+	case !same(after.Accepted, before.Accepted):
+		if !covered(func(p Part) bool { return p.Accepted() && same(p.To, after.Accepted) }) {
 			kind := kindOf(before, after, after.Accepted)
 			part.Accept(kind, after)
 			return kind, part
@@ -43,6 +43,8 @@ func Unrecorded(before, after swarm.StackRecord, open []Part) (Kind, *Part) {
 	}
 	return "", nil
 }
+
+func same(a, b swarm.Rendered) bool { return a.Content == b.Content && a.Revision == b.Revision }
 
 // isUnderWay reports whether a revision with this problem, which may be nil, is expected to be deployed.
 func isUnderWay(problem *swarm.Problem) bool {

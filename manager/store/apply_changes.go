@@ -66,7 +66,7 @@ func (ch *change) openChange(c Command, next changelog.Change) error {
 	request := cmp.Or(c.Change, &changelog.Request{})
 	ch.meta.Changes++
 	next.ID, next.Began, next.By = ch.meta.Changes, ch.now, changelog.Bounded(cmp.Or(next.By, ch.by))
-	if next.Kind != changelog.Commit && c.By != "" {
+	if describesCommit := request.Author != ""; next.Kind != changelog.Commit && !describesCommit {
 		next.Summary = cmp.Or(request.Summary, next.Summary)
 	}
 	next.Summary = changelog.Bounded(next.Summary)
