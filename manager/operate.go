@@ -217,8 +217,8 @@ func (m *Manager) renew(ctx context.Context, name swarm.StackName, renewal build
 		return m.redeployBase(ctx, record, renewal, by)
 	}
 	cause := &changelog.Request{Summary: "update the images of " + cmp.Or(strings.Join(renewal.Services, ", "), "all services")}
-	command := store.Command{By: by, Change: cause, Operate: &store.Operate{Stack: name, Accept: &head}}
-	if err := m.admit(ctx, command); err != nil || !failedBefore {
+	err = m.admit(ctx, store.Command{By: by, Change: cause, Operate: &store.Operate{Stack: name, Accept: &head}})
+	if err != nil || !failedBefore {
 		return err
 	}
 	if record, _ = m.store.View().Stack(name); record.Head.Content != head.Content {

@@ -78,9 +78,8 @@ func (r Rotation) Give(ctx context.Context, secret store.ExternalSecret, by stri
 		return prev.Content, nil
 	}
 	cause := &changelog.Request{Summary: fmt.Sprintf("set %s %s", secret.Kind, secret.Name)}
-	command := r.Store.Recorded(store.Command{By: by, Change: cause})
 	for _, record := range r.Store.View().Stacks() {
-		if err := r.updateRecord(record.Name, func(record swarm.StackRecord) error { return r.rollOut(ctx, record, changed, command) }); err != nil {
+		if err := r.updateRecord(record.Name, func(record swarm.StackRecord) error { return r.rollOut(ctx, record, changed, by, cause) }); err != nil {
 			failed = errors.Join(failed, fmt.Errorf("roll out new %s %s to stack %s: %w", secret.Kind, secret.Name, record.Name, err))
 		}
 	}
@@ -94,7 +93,7 @@ func (r Rotation) Give(ctx context.Context, secret store.ExternalSecret, by stri
 func (r Rotation) UpdateImages(ctx context.Context) error {
 	same := func(prev store.ExternalSecret) (swarm.Digest, error) { return prev.Content, nil }
 	for _, record := range r.Store.View().Stacks() {
-		if err := r.updateRecord(record.Name, func(record swarm.StackRecord) error { return r.rollOut(ctx, record, same, store.Command{}) }); err != nil {
+		if err := r.updateRecord(record.Name, func(record swarm.StackRecord) error { return r.rollOut(ctx, record, same, "", nil) }); err != nil {
 			return fmt.Errorf("roll out rebuilt images to stack %s: %w", record.Name, err)
 		}
 	}
@@ -121,8 +120,7 @@ type secretResolver func(prev store.ExternalSecret) (swarm.Digest, error)
 
 // rollOut redeploys the stack's serving revision with updated secrets. If a newer commit has
 // failed, its secrets are updated too, but it stays quarantined and is not deployed.
-// The command says who asked and why.
-func (r Rotation) rollOut(ctx context.Context, record swarm.StackRecord, resolve secretResolver, command store.Command) error {
+func (r Rotation) rollOut(ctx context.Context, record swarm.StackRecord, resolve secretResolver, by string, cause *changelog.Request) error {
 	if record.Removing {
 		return nil
 	}
@@ -145,13 +143,12 @@ func (r Rotation) rollOut(ctx context.Context, record swarm.StackRecord, resolve
 	case next.Content == current.Content, next.Content == record.Accepted.Content:
 		return nil
 	case next.Content == accepted.Content && (record.Problem == nil || record.Problem.Kind != swarm.ProblemPolicy):
-		command.Operate = &store.Operate{Stack: record.Name, Accept: &accepted}
-		return r.Store.Admit(ctx, command)
+		return r.Store.Admit(ctx, store.Command{By: by, Change: cause, Operate: &store.Operate{Stack: record.Name, Accept: &accepted}})
 	case record.Rollout.Phase == swarm.PhasePaused:
 		return nil // an operator decides whether to continue or roll back: a job may have changed data irreversibly
 	}
-	command.AcceptStacks = &store.AcceptStacks{Stacks: revisions.Instead(record, next, accepted)}
-	return r.Store.Admit(ctx, command)
+	updates := revisions.Instead(record, next, accepted)
+	return r.Store.Admit(ctx, store.Command{By: by, Change: cause, AcceptStacks: &store.AcceptStacks{Stacks: updates}})
 }
 
 // updateQuarantine keeps failed revisions quarantined after a secret changes. The quarantine list
