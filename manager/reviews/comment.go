@@ -37,11 +37,11 @@ func Unreadable(reason string) string {
 // preview that CI started under the same name. The text never includes the password or container
 // output, because anyone with read access to the repository can see the comment.
 func (s State) previewText(p PullRequest, review swarm.Review, preview *Running) string {
-	flags := fmt.Sprintf("--name %s --ref %s", PreviewName(p.Number), p.Commit)
+	command := fmt.Sprintf("`gitswarm preview apply --name %s --ref %s", PreviewName(p.Number), p.Commit)
 	if s.Source != "" {
-		flags += " --source " + string(s.Source)
+		command += " --source " + string(s.Source)
 	}
-	command := "`gitswarm preview apply " + flags + "`"
+	command += "`"
 	switch {
 	case preview != nil && preview.Commit == p.Commit:
 		return preview.statusText(command)
