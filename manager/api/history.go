@@ -55,7 +55,7 @@ func (s *Server) getChange(ctx context.Context, in *changeParam) (*body[control.
 		return nil, err
 	}
 	if change == nil || !access.CallerOf(ctx).Sees(change.Source) {
-		return nil, NotFound(fmt.Sprintf("change %q does not exist or has expired", in.ID),
+		return nil, NotFound(fmt.Sprintf("change %q not found; it may have expired", in.ID),
 			"run `gitswarm stack history STACK` to list changes")
 	}
 	return answer(history.Describe(s.snapshot(ctx).Snapshot, change))
