@@ -129,3 +129,17 @@ func TestAWaitReportsAnApprovalWhileAnotherStackIsStalled(t *testing.T) {
 		t.Errorf("approval = %+v, want plan %s by ana", got, plan)
 	}
 }
+
+func TestASkippedCommitIsSupersededOnlyWhereItWasChangedAgain(t *testing.T) {
+	s := newSite(t)
+	s.image("1")
+	const limit = "    mem_limit: 64m\n"
+	s.push(map[string]string{"shop/compose.yaml": web("1", ""), "blog/compose.yaml": web("1", ""), "wiki/compose.yaml": web("1", "")})
+	first := s.pushChange(map[string]string{"shop/compose.yaml": web("missing", ""), "blog/compose.yaml": web("1", limit)})
+	s.pushChange(map[string]string{"shop/compose.yaml": web("1", limit), "wiki/compose.yaml": web("1", limit)})
+
+	names, err := s.manager.ChangedAgain(t.Context(), s.source, first.Revision)
+	if err != nil || len(names) != 1 || names[0] != "shop" {
+		t.Errorf("changed again: %v, %v; want shop", names, err)
+	}
+}

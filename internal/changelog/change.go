@@ -200,7 +200,7 @@ func (c Change) State() State {
 	if c.Refusal != "" {
 		return State{Failed, Refused, c.Refusal}
 	}
-	for _, outcome := range []Outcome{Running, Pending, Waiting, Failed, RolledBack, Superseded} {
+	for _, outcome := range []Outcome{Running, Waiting, Pending, Failed, RolledBack, Superseded} {
 		if at := slices.IndexFunc(c.Parts, func(p *Part) bool { return p.State.Outcome == outcome }); at >= 0 {
 			return c.Parts[at].State
 		}

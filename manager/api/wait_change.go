@@ -67,15 +67,37 @@ func (c *branchCheck) confirm(ctx context.Context, snap Snapshot, outcome Outcom
 		if outcome.Code != CodeHealthy || c.searched[source.ID] {
 			continue
 		}
-		found, err := c.fullSources().WentPast(ctx, source.ID, func(r swarm.Revision) bool { return status.Matches(r, c.goal.Revision) })
-		if err != nil {
+		if err := c.search(ctx, snap, source.ID, seen); err != nil {
 			c.fetched[source.ID] = false // that fetch has probably failed too
-			return false, fmt.Errorf("cannot check whether the branch still has %s: %w", c.goal.Revision, err)
+			return false, fmt.Errorf("cannot check what has become of %s: %w", c.goal.Revision, err)
 		}
-		if c.searched[source.ID] = true; !found {
-			seen.Drop(source.ID)
-			return false, nil
-		}
+		c.searched[source.ID] = true
+		return false, nil
 	}
 	return true, nil
+}
+
+// search looks for the commit in a branch's history. One that was fetched together with a later commit
+// has no record, and counts as deployed unless that one changed the same stacks.
+func (c *branchCheck) search(ctx context.Context, snap Snapshot, source swarm.SourceID, seen *status.Progress) error {
+	var commit swarm.Revision
+	found, err := c.fullSources().WentPast(ctx, source, func(r swarm.Revision) bool {
+		if status.Matches(r, c.goal.Revision) {
+			commit = r
+		}
+		return commit != ""
+	})
+	if err != nil {
+		return err
+	}
+	if !found {
+		seen.Drop(source)
+		return nil
+	}
+	if _, recorded := snap.Changes.CommitResult(source, commit.Commit()); recorded {
+		return nil
+	}
+	stacks, err := c.fullSources().ChangedAgain(ctx, source, commit)
+	seen.Changed(stacks...)
+	return err
 }

@@ -78,3 +78,10 @@ func (p *Progress) Reached(source swarm.SourceID) bool { return p.sources[source
 
 // Drop records that a force-push has removed the revision from a source's branch.
 func (p *Progress) Drop(source swarm.SourceID) { p.dropped = append(p.dropped, source) }
+
+// Changed records stacks that the revision changed. Add must have been called first.
+func (p *Progress) Changed(stacks ...swarm.StackName) {
+	for _, stack := range stacks {
+		p.stacks[stack] = true
+	}
+}

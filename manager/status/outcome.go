@@ -377,7 +377,7 @@ func (w wait) judgeAll() (outcome Outcome, pending []string, ok bool) {
 	for _, ended := range w.departed() {
 		note(ended)
 	}
-	proceeds := false
+	var blocked []swarm.StackRecord
 	for _, r := range w.Stacks {
 		if !w.goal.includes(r.Name) || !mayHave(r.Source) {
 			continue
@@ -389,12 +389,12 @@ func (w wait) judgeAll() (outcome Outcome, pending []string, ok bool) {
 		}
 		if ended, done := w.judge(r); done {
 			note(ended)
-		} else {
-			pending, proceeds = append(pending, ended.Text), proceeds || !stalled(r)
+		} else if pending = append(pending, ended.Text); stalled(r) {
+			blocked = append(blocked, r)
 		}
 	}
-	if len(pending) > 0 && !proceeds { // the other stacks may depend on one that needs a person
-		if approval, needed := w.unapproved(); needed {
+	if len(pending) > 0 && len(blocked) == len(pending) { // the other stacks may depend on one that needs a person
+		if approval, needed := w.unapproved(blocked); needed {
 			note(approval)
 		}
 		if outcome.Word == string(changelog.Unapproved) || len(w.recorded) > 0 && worse(outcome.Code, CodeSuperseded) {

@@ -54,6 +54,9 @@ func (w wait) judge(r swarm.StackRecord) (Outcome, bool) {
 	current, ended := w.judgeCurrent(r)
 	change, part := w.partOf(r.Name)
 	if part == nil {
+		if outcome, decided, found := w.judgeWithoutPart(r); found {
+			return outcome, decided
+		}
 		return current, ended
 	}
 	source, _ := w.source(r.Source)
@@ -76,6 +79,38 @@ func (w wait) judge(r swarm.StackRecord) (Outcome, bool) {
 		return current, false
 	}
 	return recorded, false
+}
+
+// judgeWithoutPart answers for a named stack that the awaited commit has no part for, where the stack's
+// current state would mislead: the commit renames it, or has a version of it that never ran.
+func (w wait) judgeWithoutPart(r swarm.StackRecord) (outcome Outcome, decided, found bool) {
+	at := slices.IndexFunc(w.recorded, func(c changelog.Change) bool { return c.Source == r.Source })
+	if at < 0 || w.goal.Stack == "" || w.goal.Revision == "" {
+		return Outcome{}, false, false
+	}
+	awaited := w.recorded[at]
+	for _, other := range w.Stacks {
+		if part := awaited.Part(other.Name); part != nil && other.Transfer != nil && other.Transfer.From == r.Name {
+			outcome, decided = outcomeOf(awaited, part)
+			return outcome, decided, true
+		}
+	}
+	previous := &changelog.Change{}
+	for change := range w.Changes.ChangesUnder(changelog.KeyOf(r)) {
+		if change.Kind == changelog.Commit && change.Began.Before(awaited.Began) && change.ID > previous.ID {
+			previous = change
+		}
+	}
+	if previous.ID == 0 || previous.Revision == r.Head.Revision {
+		return Outcome{}, false, false
+	}
+	result, _ := w.Changes.CommitResult(r.Source, previous.Revision.Commit())
+	part := result.Part(r.Name)
+	if part == nil || part.State.Outcome == changelog.Succeeded {
+		return Outcome{}, false, false
+	}
+	outcome, decided = outcomeOf(result, part)
+	return outcome, decided, true
 }
 
 // needsOperator reports whether a pending part is held up by something that its record cannot know.
@@ -154,11 +189,19 @@ func stalled(r swarm.StackRecord) bool {
 	return r.Problem != nil && r.Problem.Kind == swarm.ProblemWaiting || r.Rollout.Phase == swarm.PhaseWaiting
 }
 
-// unapproved returns the outcome of a part of the awaited changes that needs approval.
-func (w wait) unapproved() (Outcome, bool) {
-	for _, change := range w.recorded {
-		if at := slices.IndexFunc(change.Parts, func(p *changelog.Part) bool { return p.State.Cause == changelog.Unapproved }); at >= 0 {
-			return outcomeOf(change, change.Parts[at])
+// unapproved returns the outcome of a stack that needs approval, and that a stalled stack may depend on. That
+// is so if one change has both, or if a rollout cannot begin while a removal is pending.
+func (w wait) unapproved(blocked []swarm.StackRecord) (Outcome, bool) {
+	for _, other := range w.Stacks {
+		if w.Changes == nil || other.Problem == nil || other.Problem.Kind != swarm.ProblemApproval {
+			continue
+		}
+		changes := w.Changes.OpenChanges(other.Name)
+		if slices.ContainsFunc(blocked, func(r swarm.StackRecord) bool {
+			awaitsRemoval := r.Source == other.Source && r.Problem == nil && other.Head.Content == ""
+			return awaitsRemoval || slices.ContainsFunc(changes, func(c changelog.Change) bool { return c.Part(r.Name) != nil })
+		}) {
+			return problemOutcome(other)
 		}
 	}
 	return Outcome{}, false

@@ -41,6 +41,8 @@ type Leader interface {
 // Sources purges sources and searches their history.
 type Sources interface {
 	PurgeSource(ctx context.Context, source swarm.SourceID, dryRun bool, by string) (control.SourcePurge, error)
+	// ChangedAgain returns the stacks that both an ancestor of the head and a later commit changed.
+	ChangedAgain(ctx context.Context, source swarm.SourceID, ancestor swarm.Revision) ([]swarm.StackName, error)
 	// WentPast reports whether match accepts any ancestor of the branch's head, synced or not.
 	WentPast(ctx context.Context, source swarm.SourceID, match func(swarm.Revision) bool) (bool, error)
 }
