@@ -42,7 +42,7 @@ func (r *renderer) holdsController() controller.Controller {
 		if !errors.Is(err, store.ErrStale) {
 			controller.Report(ctx, "changes across stacks", err)
 		}
-		if r.checkHeld(ctx, held, opens, verdicts); len(held) > 0 || err != nil {
+		if r.checkHeld(ctx, held, opens, verdicts); len(held)+len(together.stalled) > 0 || err != nil {
 			requeueAt = r.store.Now().Add(holdCheckInterval)
 		}
 		return requeueAt, nil

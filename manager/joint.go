@@ -54,6 +54,10 @@ type joints struct {
 	// Pre-flight checks are repeated once per holdCheckInterval, not after every change to the store.
 	preflights map[stackVersion]joint.Preflight
 	checked    time.Time
+
+	// stalled has the time since when each receiver has left a service down. Like every progress deadline,
+	// it starts again with a new leader.
+	stalled map[swarm.StackName]time.Time
 }
 
 type stackVersion struct {
@@ -64,11 +68,12 @@ type stackVersion struct {
 // A jointRound is one evaluation of all joint changes. It implements joint.Cluster.
 type jointRound struct {
 	*joints
-	ctx      context.Context
-	view     *store.View
-	contents map[swarm.StackName]jointContents
-	prospect *placement.Prospect // built on first use
-	err      error               // voids the verdicts
+	ctx           context.Context
+	view          *store.View
+	contents      map[swarm.StackName]jointContents
+	prospect      *placement.Prospect // built on first use
+	stalledBefore map[swarm.StackName]time.Time
+	err           error // voids the verdicts
 }
 
 // reconcile stores the progress of the joint changes, and returns the verdicts for the held stacks to follow.
@@ -77,6 +82,7 @@ func (j *joints) reconcile(ctx context.Context, changed []swarm.StackName, opens
 		j.preflights, j.checked = make(map[stackVersion]joint.Preflight), now
 	}
 	round := &jointRound{joints: j, ctx: ctx, view: j.store.View(), contents: make(map[swarm.StackName]jointContents)}
+	round.stalledBefore, j.stalled = j.stalled, make(map[swarm.StackName]time.Time)
 	var parts []*joint.Part
 	j.track(round.view, changed)
 	for _, name := range slices.Sorted(maps.Keys(j.stacks)) {
@@ -126,6 +132,10 @@ func (r *jointRound) part(record swarm.StackRecord, opens windowCache) *joint.Pa
 		StackRecord: record, Gives: joint.Given(c.from, c.next), Takes: joint.Taken(c.healthy, c.next),
 		Gave: len(joint.Given(c.from, c.base)) > 0,
 		Runs: len(joint.Taken(c.healthy, c.base)) > 0 || !record.Rollout.Phase.Ended(),
+		Idle: isIdle(r.view, record, c.healthy), Stopped: record.Accepted.Content == record.Healthy.Content,
+	}
+	if record.Removing {
+		p.Stopped = len(r.view.Tasks(record.Name)) == 0
 	}
 	if joint.Vacates(record) {
 		p.Runs = slices.ContainsFunc(r.view.Tasks(record.Name), func(t swarm.Task) bool { return t.Status.State.Live() })
@@ -143,6 +153,30 @@ func (r *jointRound) part(record swarm.StackRecord, opens windowCache) *joint.Pa
 		p.Rules, p.After = cmp.Or(problem, &swarm.Problem{}).Hold, holds.Dependencies(rules, record.Name)
 	}
 	return p
+}
+
+// isIdle returns joint.Part.Idle.
+func isIdle(view *store.View, record swarm.StackRecord, healthy *swarm.Stack) bool {
+	rollout := record.Rollout
+	waits := rollout.Phase == swarm.PhaseWaiting || rollout.Phase == swarm.PhaseProgressing && rollout.Touched.IsZero()
+	current := rollout.To.Content == record.Accepted.Content && rollout.To.Content != record.Healthy.Content
+	return waits && current && !record.Frozen() && !slices.ContainsFunc(view.Tasks(record.Name), func(t swarm.Task) bool {
+		old, _ := healthy.Service(t.Service.Name())
+		return t.Run == nil && t.Spec != old.Spec && t.Status.State.Running()
+	})
+}
+
+// Overdue allows a receiver the longest progress deadline of the services that it adds or changes.
+func (r *jointRound) Overdue(p *joint.Part) bool {
+	c, now := r.contents[p.Name], r.store.Now()
+	r.stalled[p.Name] = cmp.Or(r.stalledBefore[p.Name], now)
+	var deadline time.Duration
+	for _, service := range cmp.Or(c.next, &swarm.Stack{}).Services {
+		if old, _ := c.healthy.Service(service.Name); old.Spec != service.Spec {
+			deadline = max(deadline, cmp.Or(service.Deadline, reconciler.DefaultDeadline))
+		}
+	}
+	return now.Sub(r.stalled[p.Name]) >= cmp.Or(deadline, reconciler.DefaultDeadline)
 }
 
 // Preflight checks a part's newest commit as if it were accepted.

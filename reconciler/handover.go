@@ -82,8 +82,14 @@ func (s *situation) withDependencies(sv *service) []*service {
 	return all
 }
 
-// withdraw ends a rollout because of another stack. Its own content is not to blame, so it is not quarantined.
-func (s *step) withdraw(why string) {
+// mustGiveBack reports whether the leader has quarantined the rollout's content so that a giver can return.
+func (s *situation) mustGiveBack() bool {
+	to := s.rollout.To.Content
+	return s.view.Record.Joint.Withdrawn && to != s.view.Record.Healthy.Content && s.quarantined(to)
+}
+
+// abort fails a rollout although none of its replicas has failed. It returns false if that takes another step.
+func (s *step) abort(why string) bool {
 	r, groups := &s.rollout, make(map[string]bool)
 	for _, name := range s.groups() {
 		groups[name] = true
@@ -91,7 +97,7 @@ func (s *step) withdraw(why string) {
 	switch r.Why = why; {
 	case s.view.Healthy == nil:
 		if !s.finish(swarm.PhaseFailed) {
-			return
+			return false
 		}
 	case s.hardToUndo(groups) != "":
 		r.Phase = swarm.PhasePaused
@@ -100,6 +106,6 @@ func (s *step) withdraw(why string) {
 		s.load()
 		s.countDirty(func(*service) bool { return true })
 	}
-	r.Withdrawn = true
 	s.happened("rollout", nil, r.To.Revision.Short()+" failed: "+why)
+	return true
 }

@@ -135,12 +135,15 @@ func (s *judgement) overtime(st *replica) *failure {
 // begun, or its clock was put forward, what passed before counts for nobody.
 func (s *situation) since(at time.Time) time.Time { return later(at, s.rollout.Opened) }
 
+// DefaultDeadline is the progress deadline of a service that sets none.
+const DefaultDeadline = 10 * time.Minute
+
 // deadline is how long a new task of the service may take to be healthy.
 func deadline(sv *service) time.Duration {
 	if sv.want.Deadline > 0 {
 		return sv.want.Deadline
 	}
-	return defaultDeadline
+	return DefaultDeadline
 }
 
 // trial returns since when the replica tries to become healthy in this rollout,

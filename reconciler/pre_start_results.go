@@ -128,7 +128,7 @@ func (s *changes) cleanUpSteps() {
 }
 
 func (s *changes) enforceStepDeadline(sv *service, t *task) {
-	limit := defaultDeadline
+	limit := DefaultDeadline
 	if sv != nil {
 		limit = cmp.Or(cmp.Or(sv.to, sv.from, &swarm.Service{}).Deadline, limit)
 	}

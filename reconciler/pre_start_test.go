@@ -28,7 +28,7 @@ func TestPreStartOnANodeThatStaysDownFailsAtItsDeadline(t *testing.T) {
 		}},
 	}
 	d := Advance(view, began.Add(time.Minute))
-	if len(d.Create)+len(d.Desire) > 0 || !d.AskAt.Equal(began.Add(defaultDeadline)) {
+	if len(d.Create)+len(d.Desire) > 0 || !d.AskAt.Equal(began.Add(DefaultDeadline)) {
 		t.Fatalf("before the deadline: %+v", d)
 	}
 	now, run := d.AskAt, &view.PreStart[0]

@@ -17,8 +17,12 @@ func (s *step) progress() {
 		s.fail(f)
 		return
 	}
-	if s.view.Handovers.Failed {
-		s.withdraw(s.view.Handovers.Why)
+	if s.mustGiveBack() {
+		s.abort("it did not start in time what it takes over: " + cmp.Or(s.rollout.Why, "its containers were not prepared"))
+		return
+	}
+	if s.view.Handovers.Failed { // its own content is not to blame, so it is not quarantined
+		s.rollout.Withdrawn = s.abort(s.view.Handovers.Why)
 		return
 	}
 	postponed := s.view.Handovers.Postpones && s.rollout.Touched.IsZero()

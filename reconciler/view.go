@@ -77,7 +77,6 @@ const (
 	drainPatience   = 2 * time.Second  // a task that its load balancers do not let go of is stopped after this
 	stopPatience    = 60 * time.Second // beyond its grace period: then its successor starts anyway
 	defaultGrace    = 10 * time.Second
-	defaultDeadline = 10 * time.Minute
 	environmentWait = 5 * time.Minute // between two rollouts of content that the environment failed
 	historyLimit    = 5               // View.History unless set
 	rolloutLimit    = 10              // ended tasks kept for a slot while a rollout runs, at least

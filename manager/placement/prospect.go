@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 	"sync"
 
+	"github.com/gitswarm/gitswarm/manager/allocator"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/reconciler"
@@ -52,7 +54,7 @@ func (p *Prospect) frees(holder swarm.ServiceID, port swarm.Port) bool {
 }
 
 // LastingObstacles returns the pre-flight checks that a stack would still fail after the changes of a prospect.
-// It does not check subnets and addresses, which cannot be allocated before then.
+// It does not check domains and addresses, which cannot be allocated before then.
 func (p *Placer) LastingObstacles(view *store.View, stackView reconciler.View, prospect *Prospect) []string {
 	name, rest := stackView.Record.Name, stackView
 	rest.Accepted = new(*stackView.Accepted)
@@ -67,13 +69,33 @@ func (p *Placer) LastingObstacles(view *store.View, stackView reconciler.View, p
 			return ownership.Owns(prospect.next[view.VolumeOwner(id)], id)
 		})
 	}
-	found := slices.Concat(
+	found := slices.Concat(p.keptSubnets(view, stackView.Accepted, prospect),
 		p.missingNetworks(pendingNetworks{view, &store.Decide{}}, rest), p.missingVolumes(view, rest),
 		busyPorts(view, stackView), p.keptPorts(view, stackView.Accepted, prospect), unsupportedFeatures(view, stackView))
 	_, placements := p.tryPlan(view, stackView, reconciler.DiffContent(stackView), prospect.stopped...)
 	for _, placement := range placements {
 		if placement.Node == "" {
 			return append(found, placement.Why)
+		}
+	}
+	return found
+}
+
+// keptSubnets reports the fixed subnets of a stack that conflict with networks which will remain.
+func (p *Placer) keptSubnets(view *store.View, stack *swarm.Stack, prospect *Prospect) (found []string) {
+	kept := sync.OnceValue(func() []swarm.AllocatedNetwork {
+		return slices.DeleteFunc(view.Networks(), func(n swarm.AllocatedNetwork) bool {
+			owner, _, owned := strings.Cut(string(n.ID), "/")
+			_, changes := prospect.next[swarm.StackName(owner)]
+			return owned && changes && !prospect.networks[n.ID.Flat()]
+		})
+	})
+	for _, network := range stack.Networks {
+		if network.External || network.Subnet == "" {
+			continue
+		}
+		if _, err := allocator.Network(swarm.NewNetworkID(stack.Name, network.Name), network, kept(), p.Pool(view)); err != nil {
+			found = append(found, err.Error())
 		}
 	}
 	return found

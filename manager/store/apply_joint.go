@@ -32,7 +32,8 @@ type JointUpdate struct {
 func (ch *change) updateJoints(updates []JointUpdate) error {
 	for _, u := range updates {
 		record, found := ch.view().Stack(u.Stack)
-		if !found || record.Version != u.Version || record.Rollout.ID != u.Rollout {
+		succeeded := u.Withdraw && record.Healthy.Content != "" && record.Healthy.Content == record.Accepted.Content
+		if !found || succeeded || record.Version != u.Version || record.Rollout.ID != u.Rollout {
 			return fmt.Errorf("update the change of stack %q: %w", u.Stack, ErrStale)
 		}
 	}

@@ -1,6 +1,6 @@
 // Package joint decides how the stacks of one commit wait for each other. A giver, which removes a service or
 // gives up data, is held until all of them are prepared. It returns to its former revision if a receiver, which
-// adds that service or writes that data, fails afterwards. Other updates stay independent.
+// takes that service, its address or that data, then fails or does not start. Other updates stay independent.
 //
 // The package does not change the cluster state: the leader carries out its verdicts.
 package joint
@@ -18,6 +18,9 @@ type Cluster interface {
 	Preflight(*Part) Preflight
 	// CanReturn reports whether a giver can safely run Joint.From once its receivers have stopped.
 	CanReturn(giver *Part, receivers []*Part) bool
+	// Overdue is asked in each round about a receiver that does not start what its giver has stopped.
+	// It reports whether that has lasted for the receiver's progress deadline.
+	Overdue(receiver *Part) bool
 }
 
 // Preflight is the result of a part's pre-flight checks.
@@ -165,9 +168,22 @@ func (r *round) firstUnplaced(s scope) laggard {
 			first = laggard{Stuck, p.Name, "cannot start: " + obstacle}
 			break
 		}
+		if s.item != (Item{}) && r.awaitsTurn(p) {
+			first = laggard{Stuck, p.Name, "deploys after " + string(p.Rules.After)}
+			break
+		}
 	}
 	r.unplaced[s] = first
 	return first
+}
+
+// awaitsTurn reports whether a part deploys after an unfinished stack that can finish without the givers.
+func (r *round) awaitsTurn(p *Part) bool {
+	if p.Rules.After == "" || p.expedited() {
+		return false
+	}
+	first := r.parts[p.Rules.After]
+	return first == nil || first.Rollout.Handover.Peer == "" && !r.needsGiver(first)
 }
 
 // hold returns the problem of a stack that waits for the laggard, or nil if it need not.
@@ -216,14 +232,22 @@ func (r *round) followReceivers(giver *Part, v *Verdict) {
 	if worst.readiness == Finished {
 		v.Joint.From = swarm.Rendered{}
 	}
-	if worst.readiness < Blocked || !giver.Gave || giver.Frozen() {
+	if !giver.Gave || giver.Frozen() {
 		return
 	}
 	var receivers []*Part
 	for _, s := range scopes {
 		receivers = append(receivers, r.members[s]...)
 	}
-	if slices.ContainsFunc(receivers, func(p *Part) bool { return p.Runs && !p.mustWithdraw() && !p.staysFailed() }) {
+	overdue := make(map[*Part]bool)
+	for _, p := range receivers {
+		if overdue[p] = giver.Stopped && p.stalls() && r.cluster.Overdue(p); overdue[p] {
+			worst = worst.worse(laggard{Failed, p.Name, "did not start in time"})
+		}
+	}
+	mustWithdraw := func(p *Part) bool { return p.mustWithdraw() || overdue[p] && p.Idle && !IsWithdrawn(p.StackRecord) }
+	goesOn := func(p *Part) bool { return p.Runs && !mustWithdraw(p) && !p.staysFailed() }
+	if worst.readiness < Blocked || slices.ContainsFunc(receivers, goesOn) {
 		return // it may yet succeed, or is still stopping
 	}
 	if slices.ContainsFunc(receivers, (*Part).staysFailed) || !r.cluster.CanReturn(giver, receivers) {
@@ -231,9 +255,9 @@ func (r *round) followReceivers(giver *Part, v *Verdict) {
 		return
 	}
 	for _, p := range receivers {
-		r.verdicts[p.Name].Withdraws = p.mustWithdraw()
+		r.verdicts[p.Name].Withdraws = mustWithdraw(p)
 	}
-	if !slices.ContainsFunc(receivers, (*Part).mustWithdraw) {
+	if !slices.ContainsFunc(receivers, mustWithdraw) {
 		v.Hold, v.ReturnsFrom = worst.hold(giver.Name), receivers
 	}
 }

@@ -13,6 +13,7 @@ type move struct {
 	shop, db, blog *Part
 	obstacle       string
 	irreversible   bool
+	overdue        bool
 	preflights     int
 }
 
@@ -24,6 +25,13 @@ func (m *move) Preflight(p *Part) Preflight {
 }
 
 func (m *move) CanReturn(*Part, []*Part) bool { return !m.irreversible }
+
+func (m *move) Overdue(*Part) bool { return m.overdue }
+
+func (m *move) stall() {
+	m.release()
+	m.shop.Stopped, m.db.Idle, m.overdue = true, true, true
+}
 
 func newMove() *move {
 	part := func(name swarm.StackName) *Part {
@@ -103,6 +111,11 @@ func TestVerdicts(t *testing.T) {
 		"receiver stopped":   {func(m *move) { m.crash(); m.db.Joint.Withdrawn, m.db.Runs = true, false }, "held(db) failed returns"},
 		"receiver retried":   {func(m *move) { m.crash(); m.db.Quarantine = nil }, ""},
 		"receiver paused":    {func(m *move) { m.crash(); m.db.Rollout.Phase = swarm.PhasePaused }, "done"},
+		"receiver's turn":    {func(m *move) { has(m.db, swarm.ProblemHeld); m.db.Rules.After = "blog" }, "held(db)"},
+		"receiver waits":     {func(m *move) { m.stall(); m.overdue = false }, ""},
+		"giver still runs":   {func(m *move) { m.stall(); m.shop.Stopped = false }, ""},
+		"receiver overdue":   {(*move).stall, "withdraws"},
+		"fix is overdue":     {func(m *move) { m.stall(); m.crash(); m.db.Idle = false; has(m.db, swarm.ProblemWaiting) }, "withdraws"},
 		"irreversible":       {func(m *move) { m.crash(); m.irreversible = true }, "done"},
 	} {
 		m := newMove()

@@ -1,6 +1,7 @@
 package joint
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/gitswarm/gitswarm/manager/internal/guard"
@@ -11,17 +12,52 @@ import (
 type Item struct {
 	Service string
 	Data    string // see swarm.Mount.WrittenData
+	Address string // a domain or a published port
 	Unknown bool   // the stack's files were refused, so it may be about to take anything
 }
 
 // Given returns what a stack gives up between two revisions. Either may be nil.
 func Given(before, after *swarm.Stack) []Item {
-	return items(before, after, guard.AbandonedWriters(before, after))
+	removed := func(service string) bool { _, stays := after.Service(service); return !stays }
+	return append(items(before, after, guard.AbandonedWriters(before, after)), ownAddresses(before, after, removed)...)
 }
 
 // Taken returns what a stack gains between two revisions. Either may be nil.
 func Taken(before, after *swarm.Stack) []Item {
-	return items(after, before, guard.NewWriters(before, after))
+	return append(items(after, before, guard.NewWriters(before, after)), ownAddresses(after, before, anyService)...)
+}
+
+func anyService(string) bool { return true }
+
+// ownAddresses returns the addresses of one revision's selected services that another revision lacks.
+func ownAddresses(with, without *swarm.Stack, selected func(service string) bool) []Item {
+	common := make(map[Item]bool)
+	for _, item := range addresses(without, anyService) {
+		common[item] = true
+	}
+	return slices.DeleteFunc(addresses(with, selected), func(item Item) bool { return common[item] })
+}
+
+func addresses(stack *swarm.Stack, selected func(service string) bool) (found []Item) {
+	if stack == nil {
+		return nil
+	}
+	for _, service := range stack.WithoutPreStart().Services {
+		if !selected(service.Name) {
+			continue
+		}
+		for _, route := range service.Routes {
+			for _, host := range route.Rule.Hosts() {
+				found = append(found, Item{Address: host})
+			}
+		}
+		for _, port := range slices.Concat(service.Ports, service.Task.HostPorts) {
+			if port.Published != 0 {
+				found = append(found, Item{Address: fmt.Sprintf("%d/%s", port.Published, port.Protocol)})
+			}
+		}
+	}
+	return found
 }
 
 func items(with, without *swarm.Stack, writers []guard.Writer) (found []Item) {
@@ -63,6 +99,9 @@ type Part struct {
 
 	Gave bool // its accepted revision lacks something of Joint.From
 	Runs bool // it has or is about to have containers for what it takes
+
+	Stopped bool // what it gave no longer runs
+	Idle    bool // its rollout is under way, but has started nothing, so no deadline of its own applies
 
 	// Rules is what windows and after: hold it for. Stacks that are held themselves do not count.
 	Rules swarm.Hold
@@ -115,6 +154,12 @@ func (p *Part) readinessOfHead() (Readiness, string) {
 
 func (p *Part) expedited() bool { return p.Gate != nil && p.Gate.Expedited }
 
+// stalls reports whether the part waits without a time limit: in its rollout, or with a later commit.
+func (p *Part) stalls() bool {
+	readiness, _ := p.readiness()
+	return p.Idle || p.Rollout.Phase.Ended() && (readiness == Preparing || readiness == Stuck)
+}
+
 // mustWithdraw reports whether the part has failed, and could start its new services again by itself.
 func (p *Part) mustWithdraw() bool {
 	firstDeployment := p.Rollout.Phase == swarm.PhaseFailed && p.Healthy.Content == ""
@@ -143,5 +188,5 @@ func IsWithdrawn(r swarm.StackRecord) bool { return r.Joint.Withdrawn && isQuara
 // Vacates reports whether a stack must run nothing, because it gave back what it took over and has no
 // earlier revision. A retry or a commit ends that.
 func Vacates(r swarm.StackRecord) bool {
-	return IsWithdrawn(r) && r.Healthy.Content == "" && !r.Removing
+	return IsWithdrawn(r) && r.Healthy.Content == "" && r.Rollout.Phase.Ended() && !r.Removing
 }
