@@ -74,8 +74,7 @@ func (p *Placer) tryPlan(view *store.View, stackView reconciler.View, plan swarm
 		t.stopped[task] = true
 	}
 	placements, _ := p.occupancy.placeOver(t.wanted, t.stopped)
-	unplaced := func(placement scheduler.Placement) bool { return placement.Node == "" }
-	if len(t.overlapping) == 0 || !slices.ContainsFunc(placements, unplaced) || !p.store.Speaks(store.NoRoomLevel) {
+	if len(t.overlapping) == 0 || !slices.ContainsFunc(placements, hasNoNode) || !p.store.Speaks(store.NoRoomLevel) {
 		return t, placements
 	}
 
@@ -91,6 +90,8 @@ func (p *Placer) tryPlan(view *store.View, stackView reconciler.View, plan swarm
 	}
 	return t, eventual
 }
+
+func hasNoNode(placement scheduler.Placement) bool { return placement.Node == "" }
 
 // wantedSteps returns the tasks that a plan would start and stop.
 func (p *Placer) wantedSteps(view *store.View, stackView reconciler.View, plan swarm.Plan) planTrial {

@@ -139,7 +139,8 @@ func (h *handovers) dueAfter(decision swarm.Decision) func(move, bool) bool {
 			return able
 		}
 		peers := append(h.chain(m.from.service.Stack()), h.chain(rollout.Handover.Peer)...)
-		return able && rollout.Handover.Ready && !slices.ContainsFunc(peers, mayStillFail)
+		awaited := func(peer swarm.StackRecord) bool { return mayStillFail(peer) && !h.goesFirst(peer, h.stack.Accepted) }
+		return able && rollout.Handover.Ready && !slices.ContainsFunc(peers, awaited)
 	}
 }
 

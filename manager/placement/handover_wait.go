@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -175,17 +176,61 @@ func rolloutFailed(r swarm.StackRecord) bool {
 	return isQuarantined(r, r.Accepted) || r.Rollout.To.Content == r.Accepted.Content && slices.Contains(failed, r.Rollout.Phase)
 }
 
-// goesFirst reports whether a receiver cannot start until this stack has reached its next content.
+// goesFirst reports whether a receiver cannot start until this stack has reached its next content. It may
+// also wait for a third stack that cannot: through after:, or for a network or volume.
 func (h *handovers) goesFirst(receiver swarm.StackRecord, next *swarm.Stack) bool {
-	name := h.stack.Record.Name
 	seen := make(map[swarm.StackName]bool)
-	for r := receiver; r.Held() && !seen[r.Name]; r = h.record(r.Problem.Hold.After) {
-		if seen[r.Name] = true; r.Problem.Hold.After == name {
+	for receiver.Held() && receiver.Problem.Hold.After != "" && !seen[receiver.Name] {
+		if seen[receiver.Name] = true; receiver.Problem.Hold.After == h.stack.Record.Name {
 			return true
 		}
+		receiver = h.record(receiver.Problem.Hold.After)
 	}
 	content := h.content(receiver.Accepted)
-	if content == nil || rolloutFailed(receiver) {
+	if content == nil || h.stack.Healthy == nil || rolloutFailed(receiver) {
+		return false
+	}
+	blocks := func(r swarm.StackRecord) bool { return h.isDisplacedBy(r, next) || h.holdsRoomOf(r, next) }
+	return blocks(receiver) || len(h.placer.MissingExternals(h.view, content)) > 0 && slices.ContainsFunc(h.changingPeers(), blocks)
+}
+
+// changingPeers returns the peers that are being updated or removed.
+func (h *handovers) changingPeers() (all []swarm.StackRecord) {
+	for other := range h.view.EachStack() {
+		changes := other.Removing || other.Accepted.Content != other.Healthy.Content && !rolloutFailed(*other)
+		if changes && h.isPeer(other) {
+			all = append(all, *other)
+		}
+	}
+	return all
+}
+
+// holdsRoomOf reports whether a waiting stack fits on the nodes only after this one has reached its next
+// content, possibly together with other stacks that wait for a handover.
+func (h *handovers) holdsRoomOf(waiting swarm.StackRecord, next *swarm.Stack) bool {
+	if waiting.Rollout.Phase != swarm.PhaseWaiting || waiting.Removing || waiting.Frozen() {
+		return false
+	}
+	stack, err := h.placer.viewStack(h.view, waiting.Name)
+	if h.err = cmp.Or(h.err, err); err != nil || stack.Accepted == nil {
+		return false
+	}
+	var anyway, all Prospect
+	all.Add(h.view, h.stack.Record.Name, h.stack.Healthy, next)
+	for _, other := range h.changingPeers() {
+		all.Add(h.view, other.Name, h.content(other.Healthy), h.next(other))
+		if other.Rollout.Handover.Peer == "" && other.Rollout.Phase != swarm.PhaseWaiting {
+			anyway.Add(h.view, other.Name, h.content(other.Healthy), h.next(other))
+		}
+	}
+	_, placements := h.placer.tryPlan(h.view, stack, reconciler.DiffContent(stack), anyway.stopped...)
+	return slices.ContainsFunc(placements, hasNoNode) && len(h.placer.LastingObstacles(h.view, stack, &all)) == 0
+}
+
+// isDisplacedBy reports whether a stack needs data, a port, an address or a subnet that this one gives up.
+func (h *handovers) isDisplacedBy(receiver swarm.StackRecord, next *swarm.Stack) bool {
+	name, content := h.stack.Record.Name, h.content(receiver.Accepted)
+	if content == nil || receiver.Removing {
 		return false
 	}
 	for _, old := range h.stack.Healthy.Services {

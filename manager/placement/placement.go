@@ -25,6 +25,9 @@ type Config struct {
 	// Content reads a rendered stack, and returns nil for the empty digest. It is optional. Without it,
 	// domains, aliases and ports are not handed over between stacks.
 	Content func(swarm.Digest) (*swarm.Stack, error)
+
+	// ViewStack returns a stack as the reconciler sees it. It must be set if Content is.
+	ViewStack func(*store.View, swarm.StackName) (reconciler.View, error)
 }
 
 // A Placer tracks which cluster resources are in use and assigns free ones to tasks. Create one
@@ -35,6 +38,7 @@ type Placer struct {
 	occupancy *occupancy
 	accepted  func(*store.View) []*swarm.Stack
 	content   func(swarm.Digest) (*swarm.Stack, error)
+	viewStack func(*store.View, swarm.StackName) (reconciler.View, error)
 
 	mu      sync.Mutex
 	lacking map[swarm.StackName]bool // see Lacks
@@ -50,6 +54,7 @@ func New(config Config) *Placer {
 	return &Placer{
 		store: config.Store, ownPool: config.Pool, occupancy: newOccupancy(config.Store, config.Claims), accepted: accepted,
 		lacking: make(map[swarm.StackName]bool), crowded: make(map[swarm.StackName]bool), content: config.Content,
+		viewStack: config.ViewStack,
 	}
 }
 

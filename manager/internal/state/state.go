@@ -13,6 +13,7 @@ import (
 	"github.com/gitswarm/gitswarm/manager/blobs"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/reconciler"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -44,6 +45,10 @@ func New(records *store.Store, content *blobs.Blobs, pool allocator.Pool) (*Clus
 	s.Placer = placement.New(placement.Config{
 		Store: records, Pool: pool, Claims: s.claimsOf, Accepted: s.AcceptedStacks,
 		Content: func(digest swarm.Digest) (*swarm.Stack, error) { return s.Content(context.Background(), digest) },
+		ViewStack: func(view *store.View, name swarm.StackName) (reconciler.View, error) {
+			stack, _, err := s.ViewStack(context.Background(), view, name)
+			return stack, err
+		},
 	})
 	return s, nil
 }
