@@ -35,8 +35,7 @@ func (r *renderer) joinStacks(ctx context.Context, view *store.View, accept *sto
 			return err
 		}
 		refused := next == nil && !s.Removed
-		runs := record.Healthy.Content != "" && !record.IsStopped() && !record.Removing
-		gives := runs && !refused && len(joint.Given(before, next)) > 0
+		gives := !refused && isGiver(record, before, next)
 		s.Joint = swarm.Joint{
 			Commits: record.Joint.Commits,
 			Waits:   gives || takesVolume(view, *s) || refused && record.Joint.Waits,
@@ -68,6 +67,12 @@ func (r *renderer) joinStacks(ctx context.Context, view *store.View, accept *sto
 		}
 	}
 	return nil
+}
+
+// isGiver reports whether a running stack loses a service or data between two revisions.
+func isGiver(record swarm.StackRecord, before, next *swarm.Stack) bool {
+	runs := record.Healthy.Content != "" && !record.IsStopped() && !record.Removing
+	return runs && len(joint.Given(before, next)) > 0
 }
 
 // tieTogether adds a commit to its parts if one of its givers has another part to wait for.

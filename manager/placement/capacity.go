@@ -74,6 +74,10 @@ func (p *Placer) tryPlan(view *store.View, stackView reconciler.View, plan swarm
 		t.stopped[task] = true
 	}
 	placements, _ := p.occupancy.placeOver(t.wanted, t.stopped)
+	if stackView.Planned != nil && slices.ContainsFunc(placements, hasNoNode) { // other stacks may make way
+		gone, stackView.Planned = p.plannedProspect(view, stackView).stopped, nil
+		return p.tryPlan(view, stackView, plan, gone...)
+	}
 	if len(t.overlapping) == 0 || !slices.ContainsFunc(placements, hasNoNode) || !p.store.Speaks(store.NoRoomLevel) {
 		return t, placements
 	}

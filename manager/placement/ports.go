@@ -40,9 +40,10 @@ func (p *Placer) doublePorts(view *store.View, stackView reconciler.View) []stri
 		found = append(found, fmt.Sprintf("publish port %s of %s/%s: %s. Publish a different port or remove it from that service", numbered(port), stackView.Record.Name, service.Name, with))
 	}
 	endpoints := sync.OnceValue(view.Endpoints)
+	planned := sync.OnceValue(func() *Prospect { return p.plannedProspect(view, stackView) })
 	for _, service := range stackView.Accepted.Services {
 		for _, port := range service.Ports {
-			if holder, node, held := p.occupancy.hostPort(port, stackView.Record.Name); held {
+			if holder, node, held := p.occupancy.hostPort(port, stackView.Record.Name); held && !planned().frees(holder, port) {
 				conflict(service, port, fmt.Sprintf("already in use by %s on node %s", holder, cmp.Or(node.Description.Hostname, string(node.ID))))
 			}
 			for _, other := range stackView.Accepted.Services {
@@ -53,7 +54,8 @@ func (p *Placer) doublePorts(view *store.View, stackView reconciler.View) []stri
 		}
 		for _, port := range service.Task.HostPorts {
 			for _, endpoint := range endpoints() {
-				if endpoint.Service.Stack() != stackView.Record.Name && slices.ContainsFunc(endpoint.Ports, port.Excludes) {
+				taken := endpoint.Service.Stack() != stackView.Record.Name && slices.ContainsFunc(endpoint.Ports, port.Excludes)
+				if taken && !planned().frees(endpoint.Service, port) {
 					conflict(service, port, fmt.Sprintf("already in use by %s on every node", endpoint.Service))
 				}
 			}

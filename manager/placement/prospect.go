@@ -46,6 +46,17 @@ func (p *Prospect) Add(view *store.View, name swarm.StackName, before, next *swa
 	}
 }
 
+// plannedProspect returns what a planned commit does to the other stacks. Outside of a plan, it is empty.
+func (p *Placer) plannedProspect(view *store.View, stack reconciler.View) *Prospect {
+	prospect, h := new(Prospect), p.newHandovers(view, stack)
+	for name, next := range stack.Planned {
+		if name != stack.Record.Name {
+			prospect.Add(view, name, h.content(h.record(name).Healthy), next)
+		}
+	}
+	return prospect
+}
+
 // frees reports whether a service will no longer publish a port.
 func (p *Prospect) frees(holder swarm.ServiceID, port swarm.Port) bool {
 	next, changes := p.next[holder.Stack()]
