@@ -141,7 +141,7 @@ func (r *renderer) write(ctx context.Context, p *proposal, command store.Command
 	if err := r.addScaleEnds(ctx, command); err != nil {
 		return err
 	}
-	if err := r.joinStacks(ctx, view, command.AcceptStacks); err != nil {
+	if err := r.joinStacks(ctx, view, p, command.AcceptStacks); err != nil {
 		return err
 	}
 	if accept := command.AcceptStacks; accept != nil && !r.store.Speaks(swarm.ChangeLevel) {

@@ -49,7 +49,9 @@ func (s *site) finishAppliedBuild() swarm.StackRecord {
 
 func TestAppliedTakeoverIgnoresTheCommitThatWaits(t *testing.T) {
 	s := siteWithAppliedTakeover(t)
-	record := s.finishAppliedBuild()
+	s.finishAppliedBuild()
+	s.until("keep is released", func(*store.View) bool { return !s.record("keep").Held() })
+	record := s.record("keep")
 	if owner := s.config.Store.View().VolumeOwner("shop/pg"); owner != "keep" || record.Accepted.Revision.Branch() != manual.AppliedRef {
 		t.Errorf("the volume belongs to %s, and keep has accepted %s", owner, record.Accepted.Revision)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/util/prose"
 	"github.com/gitswarm/gitswarm/manager/internal/holds"
 	"github.com/gitswarm/gitswarm/manager/internal/joint"
+	"github.com/gitswarm/gitswarm/manager/internal/manual"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -29,11 +30,11 @@ import (
 const holdCheckInterval = time.Second
 
 // holdsController accepts held commits once their rules allow it. Any change may release any of them.
-func (r *renderer) holdsController() controller.Controller {
+func (a *accepter) holdsController() controller.Controller {
 	held := make(map[swarm.StackName]bool)
-	together := &joints{renderer: r, stacks: make(map[swarm.StackName]uint64)}
+	together := &joints{renderer: a.renderer, stacks: make(map[swarm.StackName]uint64)}
 	reconcile := func(ctx context.Context, request controller.Request) (requeueAt time.Time, _ error) {
-		changed := changedStacks(r.store.View(), request.Changes)
+		changed := changedStacks(a.store.View(), request.Changes)
 		for _, name := range changed {
 			held[name] = true
 		}
@@ -42,12 +43,12 @@ func (r *renderer) holdsController() controller.Controller {
 		if !errors.Is(err, store.ErrStale) {
 			controller.Report(ctx, "changes across stacks", err)
 		}
-		if r.checkHeld(ctx, held, opens, verdicts); len(held)+len(together.stalled) > 0 || err != nil {
-			requeueAt = r.store.Now().Add(holdCheckInterval)
+		if a.checkHeld(ctx, held, opens, verdicts); len(held)+len(together.stalled) > 0 || err != nil {
+			requeueAt = a.store.Now().Add(holdCheckInterval)
 		}
 		return requeueAt, nil
 	}
-	return controller.Controller{Name: "holds", Store: r.store, Reconcile: reconcile}
+	return controller.Controller{Name: "holds", Store: a.store, Reconcile: reconcile}
 }
 
 // windowCache has the results of holds.NextWindow during one pass.
@@ -61,14 +62,17 @@ func (c windowCache) next(rules *swarm.DeployRules, now time.Time) time.Time {
 }
 
 // checkHeld updates the given stacks and forgets those that are not held.
-func (r *renderer) checkHeld(ctx context.Context, held map[swarm.StackName]bool, opens windowCache, verdicts map[stackVersion]*joint.Verdict) {
+func (a *accepter) checkHeld(ctx context.Context, held map[swarm.StackName]bool, opens windowCache, verdicts map[stackVersion]*joint.Verdict) {
 	for _, name := range slices.Sorted(maps.Keys(held)) {
-		view := r.store.View()
+		view := a.store.View()
 		record, _ := view.Stack(name)
 		if !record.Held() {
 			delete(held, name)
 		}
 		source, watched := view.Source(record.Source)
+		if manual.Held(record) { // neither the source's rules nor its suspension concern an apply
+			source, watched = swarm.Source{}, true
+		}
 		if !record.Held() || !watched || source.Suspended != "" || record.Frozen() {
 			controller.Report(ctx, string(name), nil)
 			continue
@@ -81,9 +85,9 @@ func (r *renderer) checkHeld(ctx context.Context, held map[swarm.StackName]bool,
 			continue
 		}
 		rules := source.Status.Rules
-		environment := holds.Environment{Rules: rules, Opens: opens.next(rules, r.now()), Stack: view.Stack}
+		environment := holds.Environment{Rules: rules, Opens: opens.next(rules, a.now()), Stack: view.Stack}
 		problem := holdOf(record, environment, cmp.Or(verdict, &joint.Verdict{}))
-		if err := r.updateHold(ctx, record, problem); !errors.Is(err, store.ErrStale) { // its change brings it back
+		if err := a.updateHold(ctx, record, problem); !errors.Is(err, store.ErrStale) { // its change brings it back
 			controller.Report(ctx, string(name), err)
 		}
 	}
@@ -102,9 +106,9 @@ func holdOf(record swarm.StackRecord, environment holds.Environment, verdict *jo
 }
 
 // updateHold records why a commit is held, or releases it if problem is nil.
-func (r *renderer) updateHold(ctx context.Context, record swarm.StackRecord, problem *swarm.Problem) (err error) {
+func (a *accepter) updateHold(ctx context.Context, record swarm.StackRecord, problem *swarm.Problem) (err error) {
 	if problem == nil {
-		err = r.release(ctx, record)
+		err = a.release(ctx, record)
 		if err == nil || errors.Is(err, store.ErrStale) || errors.Is(err, store.ErrNotLeader) {
 			return err
 		}
@@ -113,21 +117,27 @@ func (r *renderer) updateHold(ctx context.Context, record swarm.StackRecord, pro
 	if problem.Text == record.Problem.Text {
 		return err
 	}
-	return errors.Join(err, r.admitUpdate(ctx, "", revisions.Update(record, record.Head, problem)))
+	return errors.Join(err, a.admitUpdate(ctx, "", revisions.Update(record, record.Head, problem)))
 }
 
 // release accepts a held commit, with the secrets of now.
-func (r *renderer) release(ctx context.Context, record swarm.StackRecord) error {
-	head, err := r.rotation().Renewed(ctx, record, record.Head)
+func (a *accepter) release(ctx context.Context, record swarm.StackRecord) error {
+	head, err := a.rotation().Renewed(ctx, record, record.Head)
 	if err != nil {
 		return err
 	}
-	update, err := r.acceptanceOf(ctx, record, head)
+	update, err := a.acceptanceOf(ctx, record, head)
 	if err != nil {
 		return err
 	}
-	update.Released, update.Removed, update.Applied = true, head.Content == "", nil
-	return r.admitUpdate(ctx, "", update)
+	update.Released, update.Removed = true, head.Content == ""
+	if !manual.Held(record) {
+		update.Applied = nil
+	}
+	if err := a.admitUpdate(ctx, "", update); err != nil || update.Applied == nil {
+		return err
+	}
+	return a.watches.Retry(ctx, record.Source) // so that the source reports how its commit differs
 }
 
 // newlyGated returns updates for the stacks that await approval and come under deployment rules with

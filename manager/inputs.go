@@ -172,6 +172,9 @@ func (c *candidate) stays(regranted bool) bool {
 	if c.record.Applied != nil && !c.record.Applied.Local() && c.record.AwaitsBuild() && (c.touch == touchNo || c.record.Problem.Kind == swarm.ProblemBuilding) {
 		return true // Head holds the applied revision until it is built
 	}
+	if manual.Held(c.record) && (c.touch == touchNo || !c.record.Problem.Hold.Failed) {
+		return true // and until the stacks that were applied with it are prepared
+	}
 	if c.touch != touchNo || c.record.Applied != nil {
 		return c.touch == touchNo && manual.ApplyRefused(c.record) && !c.record.Applied.Local()
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/gitswarm/gitswarm/manager/internal/guard"
 	"github.com/gitswarm/gitswarm/manager/internal/holds"
 	"github.com/gitswarm/gitswarm/manager/internal/joint"
+	"github.com/gitswarm/gitswarm/manager/internal/manual"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/placement"
@@ -126,6 +127,9 @@ func (j *joints) track(view *store.View, changed []swarm.StackName) {
 }
 
 func (r *jointRound) part(record swarm.StackRecord, opens windowCache) *joint.Part {
+	if waitsBehindApply(record, record.Problem) {
+		record.Head, record.Problem = record.Accepted, nil
+	}
 	c, err := r.jointContents(r.ctx, record)
 	r.contents[record.Name], r.err = c, errors.Join(r.err, err)
 	p := &joint.Part{
@@ -143,7 +147,7 @@ func (r *jointRound) part(record swarm.StackRecord, opens windowCache) *joint.Pa
 	if record.Head.Content == "" && !record.Joint.Passive {
 		p.Takes = append(p.Takes, joint.Item{Unknown: true})
 	}
-	if source, _ := r.view.Source(record.Source); record.Held() {
+	if source, _ := r.view.Source(record.Source); record.Held() && !manual.Held(record) {
 		rules := source.Status.Rules
 		unheld := func(name swarm.StackName) (swarm.StackRecord, bool) {
 			first, found := r.view.Stack(name)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/manager/internal/guard"
 	"github.com/gitswarm/gitswarm/manager/internal/joint"
+	"github.com/gitswarm/gitswarm/manager/internal/manual"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -16,19 +17,20 @@ import (
 // maxJointCommits bounds Joint.Commits for a stack that keeps failing.
 const maxJointCommits = 16
 
-// joinStacks ties the stacks of a commit together if one of them gives something up; see package joint.
-func (r *renderer) joinStacks(ctx context.Context, view *store.View, accept *store.AcceptStacks) error {
-	if accept == nil || accept.Source == "" || !r.store.Speaks(swarm.ChangeLevel) {
+// joinStacks ties the stacks of a commit or an apply together if one of them gives something up; see package joint.
+func (r *renderer) joinStacks(ctx context.Context, view *store.View, p *proposal, accept *store.AcceptStacks) error {
+	source, revision := jointOrigin(p, accept)
+	if source == "" || !r.store.Speaks(swarm.ChangeLevel) {
 		return nil
 	}
-	offered := sync.OnceValues(func() (map[string][]swarm.Revision, error) { return r.offeredData(ctx, view, accept.Source) })
+	offered := sync.OnceValues(func() (map[string][]swarm.Revision, error) { return r.offeredData(ctx, view, source) })
 	var parts, givers []*swarm.Joint
 	for i := range accept.Stacks {
 		s := &accept.Stacks[i]
-		if s.Problem != nil && s.Problem.Superseded { // nothing may wait for it
+		record, _ := view.Stack(s.Name)
+		if s.Problem != nil && s.Problem.Superseded || waitsBehindApply(record, s.Problem) { // nothing may wait for it
 			continue
 		}
-		record, _ := view.Stack(s.Name)
 		before, errBefore := r.content(ctx, revisions.Base(record).Content)
 		next, errNext := r.content(ctx, s.Head.Content)
 		if err := errors.Join(errBefore, errNext); err != nil {
@@ -60,13 +62,33 @@ func (r *renderer) joinStacks(ctx context.Context, view *store.View, accept *sto
 			}
 		}
 	}
-	tieTogether(accept.Status.Head, parts, givers)
+	tieTogether(revision, parts, givers)
 	for i := range accept.Stacks {
 		if s := &accept.Stacks[i]; len(s.Joint.Commits) == 0 {
 			s.Joint = swarm.Joint{}
 		}
 	}
 	return nil
+}
+
+// jointOrigin identifies a commit, or an apply of several stacks. The source is empty for any other proposal.
+func jointOrigin(p *proposal, accept *store.AcceptStacks) (swarm.SourceID, swarm.Revision) {
+	switch {
+	case accept == nil:
+	case accept.Source != "":
+		return accept.Source, accept.Status.Head
+	case len(accept.Stacks) > 1 && accept.Stacks[0].Applied != nil:
+		return p.source.ID, accept.Stacks[0].Head.Revision
+	}
+	return "", ""
+}
+
+// waitsBehindApply reports whether a commit with the given problem is no part of the stack's joint change,
+// because that change is an apply which the stack has accepted.
+func waitsBehindApply(record swarm.StackRecord, problem *swarm.Problem) bool {
+	applied := func(revision swarm.Revision) bool { return revision.Branch() == manual.AppliedRef }
+	blocked := problem != nil && problem.Kind == swarm.ProblemApplied
+	return blocked && applied(record.Accepted.Revision) && slices.ContainsFunc(record.Joint.Commits, applied)
 }
 
 // isGiver reports whether a running stack loses a service or data between two revisions.

@@ -12,11 +12,14 @@ type Expedite struct {
 	Reason   string         `cbor:"2,keyasint,omitempty"`
 }
 
-// gateFor returns the stack's gate after an update. Only a new commit from a source gets one.
+// gateFor returns the stack's gate after an update. Only a new commit from a source gets one, or an apply
+// that waits for its other stacks.
 func (ch *change) gateFor(id swarm.SourceID, record swarm.StackRecord, s AcceptStack) *swarm.Gate {
 	switch {
 	case s.Released:
 		return nil
+	case s.Applied != nil && s.Joint.Waits:
+		return &swarm.Gate{Revision: s.Head.Revision}
 	case id == "", record.Gate != nil && record.Gate.Revision == s.Head.Revision:
 		return record.Gate
 	case s.Head.Revision == record.Accepted.Revision, s.Removed && record.Accepted.Content == "":

@@ -10,3 +10,8 @@ const AppliedRef = "applied"
 func ApplyRefused(record swarm.StackRecord) bool {
 	return record.Applied != nil && record.Problem != nil && record.Head.Content == "" && record.Head.Revision.Branch() == AppliedRef
 }
+
+// Held reports whether an applied revision waits for the stacks that were applied with it.
+func Held(record swarm.StackRecord) bool {
+	return record.Applied != nil && record.Held() && record.Head.Revision.Branch() == AppliedRef
+}
