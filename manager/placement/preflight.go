@@ -18,7 +18,7 @@ import (
 func (p *Placer) Obstacles(view *store.View, stackView reconciler.View, declared []swarm.AllocatedNetwork) []string {
 	record := stackView.Record
 	p.setCrowded(record.Name, false)
-	if stackView.Accepted == nil || !RolloutPending(record) {
+	if stackView.Accepted == nil || !RolloutPending(record) || hasReturned(record) {
 		return nil
 	}
 	if !isRollback(record) && p.occupancy.saturated(record.Name) {
@@ -30,6 +30,12 @@ func (p *Placer) Obstacles(view *store.View, stackView reconciler.View, declared
 		found = append(found, reasonCrowded)
 	}
 	return found
+}
+
+// hasReturned reports whether a stack takes back what it gave to a receiver that failed. Its database must
+// start even if a third stack keeps a domain or port that it has taken over in the meantime.
+func hasReturned(record swarm.StackRecord) bool {
+	return record.Joint.Waits && record.Accepted.Content == record.Healthy.Content
 }
 
 // isRollback reports whether the stack returns to its healthy revision, or leaves it because an operator
