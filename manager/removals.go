@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/manager/internal/joint"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -122,6 +123,7 @@ func (r *renderer) collectRemoved(ctx context.Context, view *store.View, p *prop
 // abandonedData returns a removed stack's own volumes that its services mount, and its databases' other
 // storage. It leaves out the volumes that another stack of the proposal takes over.
 func (p *proposal) abandonedData(stack *swarm.Stack) (names []string) {
+	record, _ := p.view.Stack(stack.Name)
 	takenOver := func(id swarm.VolumeID) bool {
 		return slices.ContainsFunc(p.candidates, func(c *candidate) bool { return c.proceeds() && ownership.Owns(c.stack, id) }) ||
 			slices.ContainsFunc(p.view.Stacks(), func(r swarm.StackRecord) bool {
@@ -135,6 +137,7 @@ func (p *proposal) abandonedData(stack *swarm.Stack) (names []string) {
 			case mount.Kind == swarm.MountBind && slices.Contains(service.DataPaths(), mount.Target):
 				names = append(names, mount.Source)
 			case mount.Kind != swarm.MountVolume || mount.Source == "" || takenOver(id):
+			case joint.Vacates(record) && p.view.VolumeOwner(id) != stack.Name: // it went back to its giver
 			case p.view.VolumeOwner(id) == stack.Name || slices.Contains(service.DataPaths(), mount.Target):
 				names = append(names, p.view.VolumeName(id).Shown())
 			}
