@@ -71,6 +71,8 @@ type site struct {
 	agentMu  sync.Mutex        // held while the agent reads the state; guards the fields below
 	crashing swarm.Digest      // tasks with this spec fail as soon as they run
 	observe  func(*store.View) // optional; sees each state that the agent acts on
+
+	unpullable swarm.Digest // tasks with this spec cannot be prepared
 }
 
 func newSite(t *testing.T) *site {
@@ -181,6 +183,9 @@ func (s *site) agentReport(state *store.Store) (report store.ReportStatus) {
 		}
 		if s.crashing != "" && task.Spec == s.crashing && status.State == swarm.TaskHealthy {
 			status = swarm.TaskStatus{State: swarm.TaskFailed, Exit: new(1), Cause: swarm.CauseContent}
+		}
+		if s.unpullable != "" && task.Spec == s.unpullable {
+			status = swarm.TaskStatus{State: swarm.TaskRejected, Cause: swarm.CauseEnvironment, Message: "pull failed"}
 		}
 		if task.Node != "" && task.Status.State.Live() && (status.State != task.Status.State || status.Reloads != task.Status.Reloads) {
 			report.Tasks = append(report.Tasks, store.TaskReport{Task: task.ID, Status: status})

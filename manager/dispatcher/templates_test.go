@@ -6,6 +6,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/util/codec"
 	"github.com/gitswarm/gitswarm/internal/wire"
+	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -37,6 +38,23 @@ func TestServiceNamesAreAliasedOnEveryNetwork(t *testing.T) {
 	if want := []swarm.Alias{{Network: "back", Name: "shop-web"}, {Network: "front", Name: "shop-web"}}; !slices.Equal(s.Aliases, want) {
 		t.Errorf("aliases = %v, want %v", s.Aliases, want)
 	}
+}
+
+func TestNodesGetAnAliasOnlyWhileItIsNotWithheld(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		m := newManager(t)
+		m.shop(m.task(web1, "n1"))
+		node, alias := m.join("n1", wire.Held{}), swarm.Alias{Network: "shop/default", Name: "www"}
+		for _, withheld := range [][]swarm.Alias{nil, {alias}, nil} {
+			endpoint, _ := m.store.View().Endpoint("shop/web")
+			endpoint.Withheld = withheld
+			m.decide(store.Decide{Endpoints: []swarm.Endpoint{endpoint}})
+			within(t, "the node's aliases follow the endpoint", func() bool {
+				services := node.now().Assignment.Services
+				return len(services) == 1 && slices.Contains(services[0].Aliases, alias) == (withheld == nil)
+			})
+		}
+	})
 }
 
 func TestNodeFetchesOnlyItsExpandedSpec(t *testing.T) {
