@@ -124,6 +124,7 @@ func proposeAll(t *testing.T, s *Store, now time.Time) {
 	d.Create[0].ID, d.Create[0].Service = swarm.TaskID("shop/web.1."+now.Format("15")), "shop/web"
 	c.Decide.DropNetworks, c.Decide.DropEndpoints, c.Decide.Undisturbed = nil, nil, nil
 	c.Decide.Networks[0].ID, c.Decide.Endpoints[0].Service, c.Decide.Volumes[0].ID = "shop/default", "shop/web", "shop/data"
+	c.Decide.Givers[0].Service = "shop/web"
 	propose(t, s, c)
 }
 
