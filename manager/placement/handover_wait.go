@@ -67,8 +67,15 @@ func (h *handovers) awaitedReceivers(dropped, wanted []claim, next *swarm.Stack)
 		return nil
 	}
 	moves := h.outgoing(dropped...)
+	outranked := make(map[swarm.StackName]bool) // they cannot begin, so they take nothing
 	for _, m := range moves {
-		if receiver := h.record(m.to.service.Stack()); h.gives(m, next) && !h.goesFirst(receiver, next) {
+		if h.exclusive(m) && h.rival(m.to) != "" {
+			outranked[m.to.service.Stack()] = true
+		}
+	}
+	for _, m := range moves {
+		receiver := h.record(m.to.service.Stack())
+		if h.gives(m, next) && !outranked[receiver.Name] && !h.goesFirst(receiver, next) {
 			waits = append(waits, h.waitFor(receiver, m))
 		}
 	}

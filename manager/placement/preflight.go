@@ -72,8 +72,9 @@ func (p *Placer) preflight(view *store.View, stackView reconciler.View, declared
 	trial := store.Decide{Networks: slices.Clone(declared)}
 	problems := p.allocateNetworks(view, stackView.Record.Name, []*swarm.Stack{stackView.Accepted}, &trial)
 	problems = append(problems, p.missingNetworks(pendingNetworks{view, &trial}, stackView)...)
-	if len(problems) == 0 {
-		final := p.newHandovers(view, stackView).divide(reconciler.Target(stackView), func(move, bool) bool { return true })
+	moves := p.newHandovers(view, stackView)
+	if problems = append(problems, moves.obstacles()...); len(problems) == 0 {
+		final := moves.divide(reconciler.Target(stackView), func(move, bool) bool { return true })
 		problems = p.allocateEndpoints(view, final, stacksOf(stackView), &trial)
 	}
 	found = append(found, problems...)
