@@ -4,8 +4,9 @@ import (
 	"context"
 	"slices"
 
-	"github.com/gitswarm/gitswarm/manager/internal/joint"
+	"github.com/gitswarm/gitswarm/manager/internal/guard"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
+	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/policy"
@@ -83,7 +84,11 @@ func (r *renderer) askForRemovals(ctx context.Context, p *proposal, why string) 
 			continue
 		}
 		risks := []swarm.Risk{{Code: swarm.RiskRemovedStack, Text: "this change removes stack " + string(record.Name)}}
-		for _, data := range p.abandonedData(stack) {
+		abandoned, err := r.abandonedData(ctx, p, stack)
+		if err != nil {
+			return err
+		}
+		for _, data := range abandoned {
 			risks = append(risks, swarm.Risk{Code: swarm.RiskAbandonedData, Data: data, Text: "no service would use the data in " + data})
 		}
 		if p.view.Keyspace(record.Name).KeyCount() > 0 && !ownsVolumes(p.view, record.Name, stack) { // else they go with the volumes
@@ -112,7 +117,11 @@ func (r *renderer) collectRemoved(ctx context.Context, view *store.View, p *prop
 		if ownsVolumes(view, record.Name, stack) {
 			d.Owning = append(d.Owning, record.Name)
 		}
-		d.Data = append(d.Data, p.abandonedData(stack)...)
+		abandoned, err := r.abandonedData(ctx, p, stack)
+		if err != nil {
+			return err
+		}
+		d.Data = append(d.Data, abandoned...)
 		if view.Keyspace(record.Name).KeyCount() > 0 {
 			d.WithKeys = append(d.WithKeys, record.Name)
 		}
@@ -120,31 +129,70 @@ func (r *renderer) collectRemoved(ctx context.Context, view *store.View, p *prop
 	return nil
 }
 
+// remainingOwners returns the newest definitions of the stacks that may own volumes of a removed one afterwards.
+// It must not matter whether they are candidates: those of a commit, its plan and its approval differ.
+func (r *renderer) remainingOwners(ctx context.Context, p *proposal, removed *swarm.Stack) (owners []*swarm.Stack, _ error) {
+	skipped := make(map[swarm.StackName]bool)
+	for _, record := range p.removed {
+		skipped[record.Name] = true
+	}
+	refused := make(map[swarm.StackName]bool)
+	for _, c := range p.candidates {
+		if refused[c.found.Name] = c.stack == nil; c.stack != nil {
+			owners, skipped[c.found.Name] = append(owners, c.stack), true
+		}
+	}
+	for record := range p.view.EachStack() {
+		owns := func(v swarm.Volume) bool {
+			return p.view.VolumeOwner(ownership.Declared(removed.Name, v)) == record.Name
+		}
+		remains := !skipped[record.Name] && !p.renamed[record.Name] && !isLeaving(*record)
+		if !remains || record.Transfer == nil && !slices.ContainsFunc(removed.Volumes, owns) {
+			continue
+		}
+		newest := record.Head.Content
+		if newest == "" || refused[record.Name] {
+			newest = revisions.Base(*record).Content
+		}
+		stack, err := r.content(ctx, newest)
+		if err != nil {
+			return nil, err
+		}
+		owners = append(owners, stack)
+	}
+	return owners, nil
+}
+
 // abandonedData returns a removed stack's own volumes that its services mount, and its databases' other
-// storage. It leaves out the volumes that another stack of the proposal takes over.
-func (p *proposal) abandonedData(stack *swarm.Stack) (names []string) {
-	record, _ := p.view.Stack(stack.Name)
-	takenOver := func(id swarm.VolumeID) bool {
-		return slices.ContainsFunc(p.candidates, func(c *candidate) bool { return c.proceeds() && ownership.Owns(c.stack, id) }) ||
-			slices.ContainsFunc(p.view.Stacks(), func(r swarm.StackRecord) bool {
-				untouched := !p.renamed[r.Name] && !slices.ContainsFunc(p.candidates, func(c *candidate) bool { return c.found.Name == r.Name })
-				return untouched && r.Transfer != nil && r.Name != stack.Name && slices.ContainsFunc(r.Transfer.Volumes, func(v swarm.VolumeName) bool { return v.ID == id })
+// storage. It leaves out the volumes that another stack takes over, or has taken back.
+func (r *renderer) abandonedData(ctx context.Context, p *proposal, stack *swarm.Stack) (names []string, _ error) {
+	owners, err := r.remainingOwners(ctx, p, stack)
+	if err != nil {
+		return nil, err
+	}
+	takenOver := func(id swarm.VolumeID, target string) bool {
+		continues := func(w guard.Writer) bool {
+			return slices.ContainsFunc(w.Spec.Mounts, func(m swarm.Mount) bool {
+				return m.Target == target && m.WrittenData(w.Stack) == string(id)
 			})
+		}
+		return slices.ContainsFunc(owners, func(owner *swarm.Stack) bool {
+			return ownership.Owns(owner, id) && (ownership.Owns(stack, id) || slices.ContainsFunc(guard.WritersOf(owner), continues))
+		})
 	}
 	for _, service := range stack.Services {
 		for _, mount := range service.Task.Mounts {
 			switch id := swarm.NewVolumeID(stack.Name, mount.Source); {
 			case mount.Kind == swarm.MountBind && slices.Contains(service.DataPaths(), mount.Target):
 				names = append(names, mount.Source)
-			case mount.Kind != swarm.MountVolume || mount.Source == "" || takenOver(id):
-			case joint.Vacates(record) && p.view.VolumeOwner(id) != stack.Name: // it went back to its giver
+			case mount.Kind != swarm.MountVolume || mount.Source == "" || takenOver(id, mount.Target):
 			case p.view.VolumeOwner(id) == stack.Name || slices.Contains(service.DataPaths(), mount.Target):
 				names = append(names, p.view.VolumeName(id).Shown())
 			}
 		}
 	}
 	slices.Sort(names)
-	return slices.Compact(names)
+	return slices.Compact(names), nil
 }
 
 func (c *candidate) removedServices() []swarm.ServiceID {
