@@ -49,6 +49,7 @@ type proposal struct {
 	moved      bool          // the source's branch or path differs from what was last read
 	keptStacks []keptStack   // taken out of removed, because other stacks need them
 	removals   swarm.Removal // what is removed without approval
+	contested  []mountKey    // of candidates that are refused because of another writer
 
 	asked     map[swarm.StackName]*swarm.Problem // the approval that each removed stack waits for
 	approved  []swarm.Risk                       // by the ID that came with a repeated request

@@ -14,7 +14,7 @@ import (
 // A pending plan never changes. It keeps its ID while commits leave its stacks alone and it can still be
 // carried out. Otherwise it is superseded as a whole: all of its stacks are judged as part of the new commit.
 
-// planSet is a set of plan IDs.
+// planSet is a set of plan IDs, and of other results of admissionOf.
 type planSet map[string]bool
 
 // pendingPlan returns the plan that a stack's newest commit waits for, or "".
@@ -23,6 +23,15 @@ func pendingPlan(record swarm.StackRecord) string {
 		return ""
 	}
 	return record.Problem.Plan
+}
+
+// admissionOf identifies the verdict under which a stack's newest commit waits, or returns "". That is its
+// pending plan or, once it is admitted, a verdict of its own.
+func admissionOf(record swarm.StackRecord) string {
+	if record.Applied == nil && (record.Held() || record.AwaitsBuild()) {
+		return "stack " + string(record.Name)
+	}
+	return pendingPlan(record)
 }
 
 // stands reports whether a stack waits for a plan that the proposal does not supersede.
@@ -51,7 +60,11 @@ func (r *renderer) judgeCommit(ctx context.Context, load func(superseded planSet
 
 // supersededBy returns the plans of its source that a judged proposal cannot leave as they are.
 func (r *renderer) supersededBy(ctx context.Context, p *proposal) (planSet, error) {
-	altered, plans := p.alteredStacks(), planSet{}
+	plans, err := r.outdatedGivers(ctx, p)
+	if err != nil {
+		return nil, err
+	}
+	altered := p.alteredStacks()
 	extendsFirst := !p.source.Approved && slices.ContainsFunc(p.candidates, (*candidate).asks)
 	for record := range p.view.EachStack() {
 		if plan := pendingPlan(*record); record.Source == p.source.ID && p.stands(*record) {

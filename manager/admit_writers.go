@@ -20,7 +20,11 @@ func (r *renderer) guardWriters(ctx context.Context, p *proposal) (err error) {
 		cluster := r.guardedCluster(ctx, p, &err)
 		for _, c := range p.candidates {
 			if c.proceeds() && c.approvedBeforeBuild() == admitted {
-				c.noteWriters(cluster.CheckWriters(p.guardedChange(c)))
+				risks, refusal := cluster.CheckWriters(p.guardedChange(c))
+				if refusal != nil {
+					p.contested = append(p.contested, extraMounts(c.stack, c.healthy)...)
+				}
+				c.noteWriters(risks, refusal)
 			}
 		}
 	}

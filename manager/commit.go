@@ -106,7 +106,7 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 		}
 		c.cache.found[f.Name] = f
 		touch := progress.touch(f, record)
-		if record.Source != source.ID || superseded[pendingPlan(record)] && !record.VariablesPending {
+		if record.Source != source.ID || superseded[admissionOf(record)] && !record.VariablesPending {
 			touch = touchYes
 		}
 		switch waits := record.Problem != nil && (record.Problem.Kind == swarm.ProblemWaiting || reruled && record.Problem.Kind == swarm.ProblemPolicy); {

@@ -133,7 +133,7 @@ func (a *accepter) keepUntouched(ctx context.Context, c *commit, running map[swa
 	for _, candidate := range c.candidates {
 		candidate.inputs.Build = a.config.Build
 		candidate.noteVariableChange(running)
-		if c.superseded[pendingPlan(candidate.record)] {
+		if c.superseded[admissionOf(candidate.record)] {
 			candidate.touch = touchYes
 		}
 		candidate.askForNewcomer()

@@ -41,7 +41,7 @@ func (r *renderer) joinStacks(ctx context.Context, view *store.View, p *proposal
 		s.Joint = swarm.Joint{
 			Commits: record.Joint.Commits,
 			Waits:   gives || takesVolume(view, *s) || refused && record.Joint.Waits,
-			Passive: s.Removed || s.Problem != nil && s.Problem.InUse,
+			Passive: s.Removed && !abandonsMove(record, *s) || s.Problem != nil && s.Problem.InUse,
 		}
 		if gives {
 			s.Joint.Nodes = directoryNodes(view, guard.AbandonedWriters(before, next))
@@ -134,6 +134,13 @@ func isPartOfCommit(record swarm.StackRecord, s store.AcceptStack) bool {
 	}
 	repeated := record.Problem != nil && record.Problem.Kind == s.Problem.Kind && record.Inputs.Digest == s.Inputs.Digest
 	return !repeated || s.Problem.Kind == swarm.ProblemApproval
+}
+
+// abandonsMove reports whether an update asks to remove a stack that is still rolling out its part of a joint
+// change. Until that is approved, its givers must be able to return.
+func abandonsMove(record swarm.StackRecord, s store.AcceptStack) bool {
+	unfinished := len(record.Joint.Commits) > 0 && record.Accepted.Content != record.Healthy.Content
+	return unfinished && s.Problem != nil && s.Problem.Kind == swarm.ProblemApproval
 }
 
 // takesVolume reports whether accepting a stack would make it the owner of another stack's volume.

@@ -124,7 +124,9 @@ func (p *planner) proposal(ctx context.Context, commit *gitsync.Commit, discover
 	change.setAside = func(context.Context) error {
 		var judged []*candidate
 		for _, c := range change.candidates {
-			c.planUntouched(commit.Tree, p.request.Ref == "" && p.request.Dir == "", change.stands(c.record))
+			if !superseded[admissionOf(c.record)] {
+				c.planUntouched(commit.Tree, p.request.Ref == "" && p.request.Dir == "", change.stands(c.record))
+			}
 			c.askForNewcomer()
 			c.refuseConflicts(result.Merge)
 			if change.stands(c.record) && sameInputs(commit.Tree, c.found, c.record) { // the push would not judge it either

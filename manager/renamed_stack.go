@@ -58,7 +58,7 @@ func (r *renderer) findFormerNames(ctx context.Context, view *store.View, candid
 			continue
 		}
 		if c.former = c.origin.Commit.Tree.FormerName(c.found); c.former == "" && complete {
-			for _, record := range removedStacks(view, c.origin.Source, cache) {
+			for _, record := range removedStacks(view, c.origin.Source, cache, nil) {
 				stack, err := r.content(ctx, record.Accepted.Content)
 				if err != nil {
 					return err

@@ -97,17 +97,17 @@ func (c *sourceCache) renamed() map[swarm.StackName]bool {
 
 // noteDepartures records which stacks the cached tree removes or renames.
 func (p *proposal) noteDepartures(cache *sourceCache) {
-	p.removed, p.renamed = removedStacks(p.view, p.source.ID, cache), cache.renamed()
+	p.removed, p.renamed = removedStacks(p.view, p.source.ID, cache, p.superseded), cache.renamed()
 	p.unread = slices.Sorted(maps.Keys(cache.unread))
 }
 
 // removedStacks returns the stacks of a source that its tree no longer has,
 // less those that others take over under a new name.
-func removedStacks(view *store.View, source swarm.SourceID, cache *sourceCache) []swarm.StackRecord {
+func removedStacks(view *store.View, source swarm.SourceID, cache *sourceCache, superseded planSet) []swarm.StackRecord {
 	renamed := cache.renamed()
 	var removed []swarm.StackRecord
 	for _, record := range view.Stacks() {
-		if record.Held() && record.Head.Content == "" { // its removal was judged already
+		if record.Held() && record.Head.Content == "" && !superseded[admissionOf(record)] { // its removal was judged already
 			continue
 		}
 		if record.Applied != nil { // by hand: nobody expects the tree to have it
