@@ -10,6 +10,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/internal/dbdump"
+	"github.com/gitswarm/gitswarm/manager/internal/joint"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/status"
@@ -197,7 +198,7 @@ func (t *term) restoreTarget(ctx context.Context, view *store.View, volume swarm
 // mountingServices returns the services of a stack that mount a volume.
 func (t *term) mountingServices(ctx context.Context, view *store.View, name swarm.StackName, volume swarm.VolumeID) ([]swarm.Service, error) {
 	record, found := view.Stack(name)
-	if !found || record.Removing {
+	if !found || record.Removing || joint.Vacates(record) {
 		return nil, nil
 	}
 	stack, err := t.mountingRevision(ctx, record, volume)

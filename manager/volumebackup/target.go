@@ -10,6 +10,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/internal/dbdump"
+	"github.com/gitswarm/gitswarm/manager/internal/joint"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -55,7 +56,7 @@ func (t *term) targets(ctx context.Context, view *store.View) ([]target, error) 
 	var found []target
 	var errs []error
 	for record := range view.EachStack() {
-		if record.Leaves() {
+		if record.Leaves() || joint.Vacates(*record) {
 			continue
 		}
 		services, err := t.runningServices(ctx, view, *record)

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gitswarm/gitswarm/manager/internal/joint"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/status"
@@ -130,9 +131,9 @@ type indexedStack struct {
 }
 
 // runningContents returns the revision that a stack is going to, and the one that it may return to.
-// Previews and removed stacks need no copies.
+// Previews, removed stacks and those that have given their volumes back need no copies.
 func runningContents(record swarm.StackRecord) (contents [2]swarm.Digest) {
-	if record.Preview != nil || record.Leaves() {
+	if record.Preview != nil || record.Leaves() || joint.Vacates(record) {
 		return contents
 	}
 	return [2]swarm.Digest{status.Target(record).Content, record.Healthy.Content}
