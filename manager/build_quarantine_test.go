@@ -12,14 +12,19 @@ import (
 // finishBuild plays the build queue: the build that shop waits for yields an image with a new digest.
 func (s *site) finishBuild(digit string) swarm.ClusterImage {
 	s.Helper()
-	s.until("shop awaits a build", func(v *store.View) bool { r, _ := v.Stack("shop"); return r.AwaitsBuild() })
-	record := s.record("shop")
+	return s.finishBuildOf("shop", digit)
+}
+
+func (s *site) finishBuildOf(name swarm.StackName, digit string) swarm.ClusterImage {
+	s.Helper()
+	s.until("the stack awaits a build", func(v *store.View) bool { r, _ := v.Stack(name); return r.AwaitsBuild() })
+	record := s.record(name)
 	build, image := s.storeBuild(record, digit)
 	update := revisions.Update(record, record.Head, nil)
 	update.Version, update.Problem = 0, &swarm.Problem{Kind: swarm.ProblemBuilding, Builds: []string{build.ID}}
 	s.propose(store.Command{AcceptStacks: &store.AcceptStacks{Stacks: []store.AcceptStack{update}}})
 	must(s.T, s.manager.watches.Retry(s.Context(), record.Source))
-	s.until("shop has its image", func(v *store.View) bool { r, _ := v.Stack("shop"); return !r.AwaitsBuild() })
+	s.until("the stack has its image", func(v *store.View) bool { r, _ := v.Stack(name); return !r.AwaitsBuild() })
 	return image
 }
 

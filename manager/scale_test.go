@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gitswarm/gitswarm/internal/changelog"
+	"github.com/gitswarm/gitswarm/manager/internal/history"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -70,4 +72,31 @@ func TestScaleDuringARolloutAppliesToBothRevisions(t *testing.T) {
 	s.hasLiveTasks(2)
 	s.failNextTask("shop", swarm.PhaseRolledBack)
 	s.hasLiveTasks(2)
+}
+
+func TestARenameKeepsTheScaleOfABuiltService(t *testing.T) {
+	s := siteWithSteps(t, "")
+	s.healthy("shop")
+	deploy := func(stack swarm.StackName, digit string, files map[string]string) swarm.StackRecord {
+		s.pushAndApprove(files)
+		s.finishBuildOf(stack, digit)
+		return s.healthy(stack)
+	}
+	const dockerfile = "FROM scratch\n"
+	built := web("1", "    build: app\n    pull_policy: build\n")
+	deploy("shop", "a", map[string]string{"shop/compose.yaml": built, "shop/app/Dockerfile": dockerfile})
+	must(t, s.manager.Scale(t.Context(), "shop", map[string]int{"web": 0}, "ana"))
+	scaled := s.wantOutcome(s.config.Store.View().LastChange(), changelog.Succeeded)
+	record := deploy("store", "b", map[string]string{
+		"shop/compose.yaml": "", "store/compose.yaml": built + "x-gitswarm: {was: shop}\n", "store/app/Dockerfile": dockerfile,
+	})
+	if len(record.Scale) == 0 {
+		t.Error("the rename ended the scale")
+	}
+	if id, state := history.Target(record, *scaled.Part("shop")); id != record.Rollout.ID-1 {
+		t.Errorf("the scale's version is that of rollout %d (%s), want the one before the rename", id, state)
+	}
+	if record = deploy("store", "c", map[string]string{"store/app/Dockerfile": dockerfile + "USER 1\n"}); len(record.Scale) > 0 {
+		t.Error("a new image did not end the scale")
+	}
 }

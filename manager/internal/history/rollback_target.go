@@ -21,6 +21,7 @@ func Target(stack swarm.StackRecord, part changelog.Part) (uint64, control.Rollb
 		interrupted := ended.Phase == swarm.PhaseSuperseded && !part.State.Outcome.Failure()
 		content, deployed = ended.To.Content, ended.Phase == swarm.PhaseHealthy || interrupted
 	} else {
+		content = currentDigest(stack, part)
 		at = slices.IndexFunc(stack.History, func(e swarm.Ended) bool { return e.To.Content == content })
 	}
 	switch {
@@ -34,4 +35,22 @@ func Target(stack swarm.StackRecord, part changelog.Part) (uint64, control.Rollb
 		return 0, control.RollbackAvailable
 	}
 	return 0, control.RollbackExpired
+}
+
+// currentDigest returns the digest that a part's content has now. A part without a rollout, such as a scale,
+// has the content of the last healthy rollout before it.
+func currentDigest(stack swarm.StackRecord, part changelog.Part) swarm.Digest {
+	to := part.To
+	retained := to.Content == stack.Accepted.Content || to.Content == stack.Healthy.Content ||
+		slices.ContainsFunc(stack.History, func(e swarm.Ended) bool { return e.To.Content == to.Content })
+	if retained || part.Rollout != 0 || to.Content == "" {
+		return to.Content
+	}
+	for _, e := range stack.History {
+		sameInputs := e.To.Revision == to.Revision && e.To.Variables == to.Variables && e.To.Uses == to.Uses
+		if sameInputs && e.Phase == swarm.PhaseHealthy && !e.Began.After(part.Ended) {
+			return e.To.Content
+		}
+	}
+	return to.Content
 }

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/util/codec"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -27,7 +28,8 @@ func Ends(record swarm.StackRecord, next Revision, current ...Revision) map[stri
 		for _, revision := range current {
 			if old, had := revision.Stack.Service(name); had {
 				_, scaled := record.ReplicasOf(&old)
-				replaces, inherits = true, inherits || scaled && keepsScale(old, service, revision.Commit == next.Commit)
+				untouched := revision.Commit == next.Commit || renamesImages(revision.Stack, next.Stack) && sameButNames(old, service)
+				replaces, inherits = true, inherits || scaled && keepsScale(old, service, untouched)
 			}
 		}
 		if exists && replaces && !inherits {
@@ -38,9 +40,36 @@ func Ends(record swarm.StackRecord, next Revision, current ...Revision) map[stri
 }
 
 // keepsScale reports whether a definition inherits the scale of an older one. New variables, secrets or
-// images for the same commit end it only if they change the number of replicas.
-func keepsScale(old, next swarm.Service, sameCommit bool) bool {
-	return (sameCommit || old.Spec == next.Spec) && old.Replicas == next.Replicas && old.Mode == next.Mode
+// images for a service that no commit touched end it only if they change the number of replicas.
+func keepsScale(old, next swarm.Service, untouched bool) bool {
+	return (untouched || old.Spec == next.Spec) && old.Replicas == next.Replicas && old.Mode == next.Mode
+}
+
+// renamesImages reports whether built images get new names, which happens when their stack is renamed.
+func renamesImages(old, next *swarm.Stack) bool {
+	return slices.ContainsFunc(old.Services, func(before swarm.Service) bool {
+		after, _ := next.Service(before.Name)
+		return before.BuildID != "" && after.BuildID != "" && before.Task.Image != after.Task.Image
+	})
+}
+
+// sameButNames compares two definitions without what follows from the name and directory of their stack.
+// That includes a built image, which is built again in the new directory.
+func sameButNames(old, next swarm.Service) bool {
+	encode := func(service swarm.Service) ([]byte, error) {
+		task := service.Task
+		if service.BuildID != "" {
+			task.Image, task.Manifest = "", ""
+		}
+		task.Follows, task.Files = nil, slices.Clone(task.Files)
+		for i := range task.Files {
+			task.Files[i].Name = ""
+		}
+		return codec.Encode(task)
+	}
+	before, beforeErr := encode(old)
+	after, afterErr := encode(next)
+	return beforeErr == nil && afterErr == nil && slices.Equal(before, after)
 }
 
 // Ended returns the services whose scale ends because a stack has become healthy, sorted.
