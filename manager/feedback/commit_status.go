@@ -175,6 +175,8 @@ func unchangedText(view *store.View, result changelog.Change) (text string, open
 		switch part := results[revision].Part(stack.Name); {
 		case part == nil && stack.Head.Content != stack.Healthy.Content: // older than the recent changes
 			return but + "is not deployed", false
+		case rolledBackManually(stack, revision):
+			return but + "is not deployed: it was rolled back", false
 		case part == nil, !recorded, part.State.Outcome == changelog.Succeeded:
 		case part.State.Outcome.Final():
 			return but + "was not deployed: " + string(part.State.Outcome), false
@@ -183,6 +185,12 @@ func unchangedText(view *store.View, result changelog.Change) (text string, open
 		}
 	}
 	return text, open
+}
+
+// rolledBackManually reports whether an operator has undone a commit, whose record still says that it succeeded.
+func rolledBackManually(stack *swarm.StackRecord, revision swarm.Revision) bool {
+	undone := func(q swarm.Quarantined) bool { return q.Revision == revision && q.IsManual() }
+	return stack.Accepted.Revision != revision && slices.ContainsFunc(stack.Quarantine, undone)
 }
 
 // analysesOf returns the request counts of the parts' rollouts, as far as their stacks still have them.

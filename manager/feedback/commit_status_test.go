@@ -193,3 +193,20 @@ func TestRejectedStatusIsPostedOnceWithoutItsReasonAndLink(t *testing.T) {
 			`"state":"failure","target_url":"https://cluster.example.org`+changelog.PagePath(1)+`"}`)
 	})
 }
+
+func TestUnchangedCommitMentionsAManualRollbackUntilItIsRetried(t *testing.T) {
+	run(t, func(t *testing.T, h *harness) {
+		for range 2 {
+			h.push(withStatus, "shop")
+			h.finishRollout("shop", swarm.PhaseHealthy)
+		}
+		h.report()
+		first, _ := h.Store.View().Change(1)
+		h.propose(h.Store.Recorded(store.Command{Operate: &store.Operate{Stack: "shop", Rollback: &first.Parts[0].To}}))
+		readme := h.push(withStatus)
+		const unchanged = "gitswarm success: c-4: no stacks changed"
+		h.wantShown(readme, unchanged+", but shop from main@2222222 is not deployed: it was rolled back")
+		h.propose(h.Store.Recorded(store.Command{Operate: &store.Operate{Stack: "shop", Retry: true}}))
+		h.wantShown(readme, unchanged)
+	})
+}

@@ -120,6 +120,7 @@ func (p *statusPass) collect(newHead bool) {
 	}
 	head, recorded := p.view.CommitResult(p.source.ID, p.head.Commit())
 	p.progress.Through, p.progress.Variables = last, nil
+	switched := false
 	for change := range p.view.RecentChanges() {
 		id, ended := uint64(change.ID), !change.Ended.IsZero()
 		examined := id <= before.Through && !slices.Contains(before.Variables, id)
@@ -130,12 +131,13 @@ func (p *statusPass) collect(newHead bool) {
 		if change.Kind == changelog.Variables && !ended {
 			p.progress.Variables = append(p.progress.Variables, id)
 		}
+		switched = switched || change.Kind == changelog.Rollback || change.Kind == changelog.Retry
 		if p.affectsStatus(change) {
 			p.queue(change.Revision)
 			p.unsaved = p.unsaved || id > before.Through
 		}
 	}
-	mentionsOthers := recorded && len(head.Parts) == 0 && len(p.progress.Commits) > 0 // see unchangedText
+	mentionsOthers := recorded && len(head.Parts) == 0 && (switched || len(p.progress.Commits) > 0) // see unchangedText
 	if mentionsOthers || newHead && !recorded {
 		p.queue(p.head)
 	}
