@@ -10,6 +10,7 @@ import (
 type Reader interface {
 	LastChange() ID
 	Change(ID) (Change, bool)
+	RecentChanges() iter.Seq[*Change]
 	OpenChanges(swarm.StackName) []Change
 	ChangesUnder(key string) iter.Seq[*Change]
 	CommitResult(source swarm.SourceID, hash string) (Change, bool)

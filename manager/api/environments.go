@@ -164,10 +164,8 @@ func (s *Server) checkPlanScope(ctx context.Context, plan string) error {
 // showedPlan reports whether one of a source's latest changes has waited for a plan.
 func (s *Server) showedPlan(source swarm.SourceID, plan string) bool {
 	showed := func(part *changelog.Part) bool { _, found := part.Unapproved(plan); return found }
-	changes := records(s.View())
-	const depth = 1000
-	for id := changes.LastChange(); id > 0 && changes.LastChange()-id < depth; id-- {
-		if change, _ := changes.Change(id); change.Source == source && slices.ContainsFunc(change.Parts, showed) {
+	for change := range records(s.View()).RecentChanges() {
+		if change.Source == source && slices.ContainsFunc(change.Parts, showed) {
 			return true
 		}
 	}

@@ -60,7 +60,8 @@ func (ch *change) updatePart(c changelog.Change, part changelog.Part) {
 	}
 }
 
-// LastChange returns the ID of the newest change, or zero if none was recorded yet.
+// LastChange returns the ID of the newest change, or zero if none was recorded yet. Right after a restore,
+// it is the last of the IDs that were skipped.
 func (v *View) LastChange() changelog.ID {
 	m, _ := get[meta](v.txn, tableMeta, tableMeta)
 	return m.Changes

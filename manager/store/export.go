@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/go-memdb"
 	"github.com/hashicorp/raft"
 
+	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/security/seal"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -131,6 +132,7 @@ func afresh(db *memdb.MemDB, node swarm.NodeID, now time.Time, how startMode) *V
 	}
 	ch.event(swarm.Event{Kind: "operator", Node: node, Text: fmt.Sprintf(
 		"the cluster was recovered with a single manager from the state of %s (index %d)", old.Now.UTC().Format(time.RFC3339), old.Index)})
+	ch.meta.Changes = changesBeyond(old.Changes, ch.now.Sub(old.Now))
 	ch.meta.Index, ch.meta.Now = ch.index, ch.now
 	put(txn, tableMeta, ch.meta)
 	txn.Commit()
@@ -143,6 +145,16 @@ func afresh(db *memdb.MemDB, node swarm.NodeID, now time.Time, how startMode) *V
 func beyond(index uint64, now time.Time) uint64 {
 	const aSecond = 1 << 20 // entries
 	return max(index+3600*aSecond, uint64(max(now.Unix(), 0))*aSecond)
+}
+
+// changesBeyond skips the change IDs that a cluster may have used since a state of the given age was written.
+// People type these IDs, so it allows for a busy cluster and not for the fastest possible one.
+func changesBeyond(last changelog.ID, age time.Duration) changelog.ID {
+	const burst, interval = 1000, 10 * time.Second
+	if last == 0 { // any other value starts the recording, which older managers cannot follow
+		return 0
+	}
+	return last + burst + changelog.ID(age/interval)
 }
 
 // begin writes a folder that holds a state as its only snapshot.

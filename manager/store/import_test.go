@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/security/seal"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -199,5 +200,30 @@ func TestTheKeysOfLogAndSnapshotsAreKnown(t *testing.T) {
 	p.keyring = again
 	if !bytes.Equal(state(t, p.open(t)), want) {
 		t.Error("the state is another without the old key")
+	}
+}
+
+func TestARestoreSkipsTheIDsOfLostChanges(t *testing.T) {
+	s := newPlace(t).open(t)
+	propose(t, s, putSource("main"))
+	propose(t, s, accept("shop", "v1"))
+	propose(t, s, Command{At: noon, Change: &changelog.Request{}, Operate: &Operate{Stack: "shop", Restart: []string{"web"}}})
+	state, _ := exported(t, s)
+	last := s.View().LastChange()
+	for _, age := range []time.Duration{0, time.Hour, 7 * 24 * time.Hour} {
+		config := newPlace(t).config()
+		if _, err := Import(config, bytes.NewReader(state), s.View().Now().Add(age)); err != nil {
+			t.Fatal(err)
+		}
+		restored, err := Open(config)
+		if err != nil {
+			t.Fatal(err)
+		}
+		id := restored.View().LastChange()
+		if id < last+100 || id > 99_999 {
+			t.Errorf("after %v: IDs continue from %s, and did from %s before", age, id, last)
+		}
+		last = id
+		shut(t, restored)
 	}
 }

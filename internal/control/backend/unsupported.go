@@ -184,6 +184,10 @@ func (EmptyView) BackupTargets() []swarm.BackupTarget { return nil }
 func (EmptyView) StateBackups() []swarm.StateBackup   { return nil }
 func (EmptyView) VolumeNames() []swarm.VolumeName     { return nil }
 
+func (EmptyView) RecentChanges() iter.Seq[*changelog.Change] {
+	return func(func(*changelog.Change) bool) {}
+}
+
 func (EmptyView) LastChange() changelog.ID                       { return 0 }
 func (EmptyView) Change(changelog.ID) (changelog.Change, bool)   { return changelog.Change{}, false }
 func (EmptyView) OpenChanges(swarm.StackName) []changelog.Change { return nil }
