@@ -34,6 +34,9 @@ func historyCommand(a *cli.App) *cobra.Command {
 		Example: "  gitswarm stack history shop\n  gitswarm stack history shop --diff\n  gitswarm stack history shop -o json",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if limit < 0 {
+				return fmt.Errorf("--limit %d is negative; pass a number of changes, or 0 for all", limit)
+			}
 			client, err := a.Client()
 			if err != nil {
 				return err
@@ -59,9 +62,9 @@ func historyCommand(a *cli.App) *cobra.Command {
 	return a.ListFlags(cmd)
 }
 
-// readHistory returns the newest entries of a stack's history, or all of them if limit is not positive.
+// readHistory returns the newest entries of a stack's history, or all of them if limit is zero.
 func readHistory(ctx context.Context, client *cli.Client, path string, limit int) ([]control.HistoryEntry, error) {
-	if limit <= 0 {
+	if limit == 0 {
 		limit = math.MaxInt
 	}
 	entries, query, size := []control.HistoryEntry{}, url.Values{}, control.HistoryPage
