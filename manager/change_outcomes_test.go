@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
@@ -141,5 +142,15 @@ func TestASkippedCommitIsSupersededOnlyWhereItWasChangedAgain(t *testing.T) {
 	names, err := s.manager.ChangedAgain(t.Context(), s.source, first.Revision)
 	if err != nil || len(names) != 1 || names[0] != "shop" {
 		t.Errorf("changed again: %v, %v; want shop", names, err)
+	}
+}
+
+func TestAHeldWaitNamesThePlanOfTheStackThatHoldsIt(t *testing.T) {
+	snap := status.Snapshot{Stacks: []swarm.StackRecord{
+		{Name: "data", Problem: &swarm.Problem{Kind: swarm.ProblemHeld, Hold: swarm.Hold{After: "shop", Blocked: true}}},
+		{Name: "shop", Problem: &swarm.Problem{Kind: swarm.ProblemApproval, Plan: "p-1"}},
+	}}
+	if got, _ := snap.Judge(snap.Stacks[0], status.Goal{}, status.Progress{}); !strings.HasSuffix(got.Text, "gitswarm approve p-1") {
+		t.Errorf("the wait ended with %+v", got)
 	}
 }

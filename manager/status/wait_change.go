@@ -51,6 +51,28 @@ func (w wait) partOf(stack swarm.StackName) (changelog.Change, *changelog.Part) 
 }
 
 func (w wait) judge(r swarm.StackRecord) (Outcome, bool) {
+	outcome, ended := w.judgeChange(r)
+	if outcome.Word == string(changelog.Held) && r.Held() {
+		if plan := w.awaitedPlan(r); plan != "" {
+			outcome.Text += " → gitswarm approve " + plan
+		}
+	}
+	return outcome, ended
+}
+
+// awaitedPlan returns the unapproved plan at the end of the chain of stacks that a held one waits for, or "".
+func (w wait) awaitedPlan(r swarm.StackRecord) string {
+	for seen := make(map[swarm.StackName]bool); r.Held() && !seen[r.Name]; {
+		seen[r.Name] = true
+		r, _ = w.Record(r.Problem.Hold.After)
+	}
+	if r.Problem == nil || r.Problem.Kind != swarm.ProblemApproval {
+		return ""
+	}
+	return r.Problem.Plan
+}
+
+func (w wait) judgeChange(r swarm.StackRecord) (Outcome, bool) {
 	current, ended := w.judgeCurrent(r)
 	change, part := w.partOf(r.Name)
 	if part == nil {
