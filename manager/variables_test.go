@@ -366,3 +366,16 @@ func TestUnusedVariableIsNotDeployed(t *testing.T) {
 		t.Errorf("once a service uses it: %+v", v)
 	}
 }
+
+func TestUnusedVariableDoesNotShareTheFailureOfACommit(t *testing.T) {
+	s := siteWithVariables(t)
+	s.pushFailing("shop", monitored("2", withPassword))
+	for _, name := range []string{"UNUSED", "PASSWORD", "OTHER"} {
+		s.variablesEnd(control.VariablesRequest{Set: map[string]string{name: "second"}}, changelog.Succeeded)
+	}
+	s.runsImageWithPassword("1", "second")
+	commit, _ := s.config.Store.View().CommitResult(s.source, s.record("shop").Head.Revision.Commit())
+	if got := commit.State(); got.Outcome != changelog.RolledBack {
+		t.Errorf("the failed commit is now %+v", got)
+	}
+}

@@ -39,15 +39,21 @@ func variablesAttempt(stack swarm.StackRecord) Kind {
 }
 
 // variablesBlockedBy returns the state of variables that only the newest commit has, which is blocked.
-// If an operator has rolled that commit back, they concern only the one that runs.
+// If that commit was rolled back, they concern only the one that runs.
 func (p *Part) variablesBlockedBy(stack Stack) State {
-	rolledBack := stack.Problem.Kind == swarm.ProblemQuarantine && stack.Accepted.Revision != stack.Head.Revision
-	if !rolledBack || !HeadRolledBackManually(stack.StackRecord) {
+	last, running := stack.Rollout, stack.Accepted
+	keepsContainers := last.Phase == swarm.PhasePaused || last.Phase == swarm.PhaseFailed || last.Groups != nil
+	if running.Revision == stack.Head.Revision && stack.Healthy.Content != "" && !keepsContainers {
+		running = stack.Healthy
+	}
+	if quarantined := stack.Problem.Kind == swarm.ProblemQuarantine; !quarantined || running.Revision == stack.Head.Revision {
 		p.To.Revision, p.To.Content = stack.Head.Revision, stack.Head.Content
+		if quarantined && stack.Head.Revision != stack.Healthy.Revision {
+			return State{Failed, Quarantined, "the variables are stored, but do not repair this commit, which has failed; push a fix"}
+		}
 		return p.blockedBy(stack)
 	}
-	p.To.Revision, p.To.Content = stack.Accepted.Revision, stack.Accepted.Content
-	last := stack.Rollout
+	p.To.Revision, p.To.Content = running.Revision, running.Content
 	switch why := VariablesWarning(stack.StackRecord); {
 	case why != "":
 		return State{Failed, Refused, why}

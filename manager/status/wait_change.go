@@ -88,10 +88,11 @@ func (w wait) judgeChange(r swarm.StackRecord) (Outcome, bool) {
 	}
 	recorded, decided := outcomeOf(change, part)
 	explains := ended && isNewest
+	blamesCommit := change.Kind == changelog.Variables && current.Word == string(changelog.Quarantined)
 	switch {
 	case part.State.Outcome == changelog.Succeeded:
 		return w.judgeSucceeded(r, change, part)
-	case decided && explains && current.Code == recorded.Code:
+	case decided && explains && !blamesCommit && current.Code == recorded.Code:
 		return current, true
 	case decided:
 		return recorded, true
