@@ -6,7 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -171,6 +173,48 @@ func TestASiteStaysIfItsReceiverIsRefused(t *testing.T) {
 			}
 			s.pushMove(followUp)
 			s.untilServedBy(server)
+		})
+	}
+}
+
+func TestAFailedMoveResumesAfterItsGiverWasChanged(t *testing.T) {
+	variable := func(name string) func(*site) {
+		return func(s *site) {
+			s.variablesEnd(control.VariablesRequest{Set: map[string]string{name: "new"}}, changelog.Succeeded)
+			s.variablesRendered()
+		}
+	}
+	for name, change := range map[string]func(*site){
+		"variable":        variable("KEY"),
+		"unused variable": variable("UNUSED"),
+		"restart": func(s *site) {
+			must(s.T, s.manager.Restart(s.Context(), "shop", nil, "ana"))
+			s.until("the restart has ended", func(v *store.View) bool { return len(v.OpenChanges("shop")) == 0 })
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, side := handoverSite(t), frontend("side", "0s", 0)+"    environment: [KEY]\n"
+			s.pushMove(map[string]string{"shop/compose.yaml": frontends(frontend("web", "0s", 1), side)})
+			s.healthy("shop")
+			s.withAgentPaused(func() {
+				s.pushMove(map[string]string{
+					"shop/compose.yaml": frontends(frontend("web", "0s", 0), side),
+					"next/compose.yaml": frontends(frontend("web", "1h", 1) + "    hostname: broken\n"),
+				})
+				stack, err := s.manager.content(t.Context(), s.record("next").Head.Content)
+				must(t, err)
+				s.crashing = stack.Services[0].Spec
+			})
+			s.untilMoveFailed()
+			change(s)
+			view := s.config.Store.View()
+			load := func(digest swarm.Digest) (*swarm.Stack, error) { return s.manager.content(t.Context(), digest) }
+			if page := fmt.Sprint(status.New(status.Read(view, view.Now(), load)).Problems); !strings.Contains(page, "stack next failed") {
+				t.Errorf("status gives no reason: %s", page)
+			}
+			s.pushMove(map[string]string{"next/compose.yaml": frontends(frontend("web", "0s", 1) + "    hostname: fixed\n")})
+			s.untilServedBy("next/web")
+			s.moveIsOver()
 		})
 	}
 }

@@ -67,6 +67,7 @@ func (l *leader) controllers() []controller.Controller {
 		controller.Wrap("pre-pulls", l.prePullImages),
 		controller.Wrap("traffic", l.collectTraffic),
 		l.commits.holdsController(),
+		l.commits.handoversController(),
 		controller.Wrap("volume-moves", l.moveVolumes),
 		controller.Wrap("standby", l.keepStandbyCopies),
 		controller.Wrap("images", l.images.Run),

@@ -150,7 +150,7 @@ func (h *handovers) chain(name swarm.StackName) (all []swarm.StackRecord) {
 	for !seen[name] {
 		seen[name] = true
 		record := h.record(name)
-		all, name = append(all, record), record.Rollout.Handover.Peer
+		all, name = append(all, record), cmp.Or(WithdrawnFor(record), record.Rollout.Handover.Peer)
 	}
 	return all
 }
@@ -164,6 +164,7 @@ func (h *handovers) failed(peer swarm.StackRecord) bool {
 			return r.Problem.Hold.After != h.stack.Record.Name
 		case r.Removing, fixUnderWay:
 			return false
+		case WithdrawnFor(r) != "":
 		case !rolloutFailed(r):
 			return headFailed(r) && r.Accepted.Content == r.Healthy.Content
 		case !r.Rollout.Withdrawn:

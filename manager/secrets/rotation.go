@@ -133,8 +133,8 @@ func (r Rotation) rollOut(ctx context.Context, record swarm.StackRecord, resolve
 	if err != nil {
 		return err
 	}
-	if next.Content == current.Content && !record.Rollout.Again.IsZero() {
-		next = accepted // the failure was caused by the environment and will be retried automatically
+	if next.Content == current.Content && (!record.Rollout.Again.IsZero() || revisions.Withdrawn(record)) {
+		next = accepted // the failure was caused by the environment or another stack, and will be retried automatically
 	}
 	if err := r.updateQuarantine(ctx, record, next.Content, resolve); err != nil {
 		return err
@@ -188,7 +188,8 @@ func (r Rotation) updateQuarantine(ctx context.Context, record swarm.StackRecord
 // from.
 func quarantined(record swarm.StackRecord) []swarm.Quarantined {
 	accepted := record.Accepted
-	if revisions.Base(record).Content == accepted.Content || slices.ContainsFunc(record.Quarantine, func(q swarm.Quarantined) bool { return q.Content == accepted.Content }) {
+	blameless := revisions.Base(record).Content == accepted.Content || revisions.Withdrawn(record)
+	if blameless || slices.ContainsFunc(record.Quarantine, func(q swarm.Quarantined) bool { return q.Content == accepted.Content }) {
 		return record.Quarantine
 	}
 	rolledBack := swarm.Quarantined{Content: accepted.Content, Revision: accepted.Revision, Why: record.Rollout.Why, At: record.Rollout.Turned}

@@ -276,6 +276,9 @@ func lastFailure(r swarm.StackRecord) swarm.Quarantined {
 			return q
 		}
 	}
+	if r.Problem != nil && r.Problem.Kind == swarm.ProblemQuarantine && r.Rollout.To.Revision != r.Head.Revision {
+		return swarm.Quarantined{Revision: r.Head.Revision, Why: r.Problem.Text} // it was not at fault, so it has no entry
+	}
 	return swarm.Quarantined{Revision: r.Rollout.To.Revision, Why: r.Rollout.Why}
 }
 

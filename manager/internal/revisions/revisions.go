@@ -3,6 +3,7 @@
 package revisions
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -54,6 +55,10 @@ func Failure(record swarm.StackRecord) *swarm.Problem {
 		return nil
 	}
 	why := record.Rollout.Why
+	if Withdrawn(record) {
+		peer := cmp.Or(record.Rollout.Handover.Peer, record.Name) // none is left if it has recovered already
+		return &swarm.Problem{Kind: swarm.ProblemQuarantine, Text: why, Hold: swarm.Hold{After: peer}}
+	}
 	for _, q := range record.Quarantine {
 		if q.Content == record.Accepted.Content {
 			why = q.Why
@@ -61,6 +66,11 @@ func Failure(record swarm.StackRecord) *swarm.Problem {
 	}
 	return &swarm.Problem{Kind: swarm.ProblemQuarantine, Text: fmt.Sprintf(
 		"%s failed: %s; change it, or run `gitswarm retry %s`", record.Accepted.Revision.Short(), why, record.Name)}
+}
+
+// Withdrawn reports whether the accepted revision has failed only because another stack did.
+func Withdrawn(record swarm.StackRecord) bool {
+	return record.Rollout.Withdrawn && record.Rollout.To.Content == record.Accepted.Content
 }
 
 // RolledBackVariables reports whether an operator rolled back the variables of the last healthy
