@@ -108,7 +108,7 @@ func (s *situation) forgiven(sv *service, t *task) bool {
 // service another spec, or the same once more.
 func (s *situation) bygone(sv *service, t *task) bool {
 	brought := sv.changed() && !s.rollout.Phase.Ended() && t.Spec == sv.to.Spec
-	return brought && (t.Rollout == 0 || endedBefore(t, s.rollout.Began))
+	return brought && (t.Rollout == 0 && !s.isNew(sv, t) || endedBefore(t, s.rollout.Began))
 }
 
 // hardToUndo returns the name of a job that completed in this rollout and was

@@ -17,10 +17,11 @@ type failure struct {
 }
 
 // isNew reports whether the rollout brought the task, or took it over from the
-// one that it superseded: its end, and its health, are the rollout's.
+// one that it superseded: its end, and its health, are the rollout's. That includes
+// a task that was restarted after a failed rollout, because its spec is still unproven.
 func (s *situation) isNew(sv *service, t *task) bool {
 	r := s.rollout
-	if r.Phase.Ended() || t.Rollout == 0 || sv.want == nil {
+	if r.Phase.Ended() || sv.want == nil || t.Rollout == 0 && (sv.back || sv.ends) {
 		return false
 	}
 	if t.Spec != sv.want.Spec || t.Generation != sv.generation {
@@ -34,7 +35,7 @@ func (s *situation) isNew(sv *service, t *task) bool {
 		return !served && t.Desired <= swarm.DesiredRun && !endedBefore(t, r.Turned)
 	}
 	takenOver := sv.changed() && t.Desired <= swarm.DesiredRun && !endedBefore(t, r.Began)
-	return t.Rollout == r.ID || takenOver
+	return t.Rollout != 0 && t.Rollout == r.ID || takenOver
 }
 
 // failed reports whether the task's end is a failure of the rollout's content.
