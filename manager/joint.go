@@ -303,8 +303,11 @@ func keepJointRecord(view *store.View, decide *store.Decide) {
 	if !record.Joint.MayReturn() && !joint.Vacates(record) {
 		return
 	}
+	emptied := clearRuns(view, decision) && decision.Gone
 	if decision.Gone {
 		decision.Gone, decision.Events = false, nil
+	}
+	if emptied {
 		for _, network := range view.NetworksOf(record.Name) {
 			decide.DropNetworks = append(decide.DropNetworks, network.ID)
 		}
@@ -314,4 +317,24 @@ func keepJointRecord(view *store.View, decide *store.Decide) {
 	for _, endpoint := range view.EndpointsOf(record.Name) {
 		decide.DropEndpoints = append(decide.DropEndpoints, endpoint.Service)
 	}
+}
+
+// clearRuns stops and then forgets a stack's pre_start steps, cron jobs and one-off commands, which otherwise
+// go only with its record. It reports whether none is left. Like a replica, a run on a lost node is not awaited.
+func clearRuns(view *store.View, decision *swarm.Decision) bool {
+	_, runs := swarm.SplitRuns(view.Tasks(decision.Stack))
+	down, gone := lostNodes(view, runs)
+	cleared := true
+	for _, run := range runs {
+		if !run.Status.State.Live() || down[run.Node] || gone[run.Node] {
+			decision.Forget = append(decision.Forget, run.ID)
+			continue
+		}
+		cleared = false
+		if run.Desired < swarm.DesiredStop {
+			stop := swarm.Desire{Task: run.ID, Desired: swarm.DesiredStop, Excused: "the stack was taken down"}
+			decision.Desire = append(decision.Desire, stop)
+		}
+	}
+	return cleared
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/internal/util/cron"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
+	"github.com/gitswarm/gitswarm/manager/internal/joint"
 	"github.com/gitswarm/gitswarm/manager/runs"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -292,7 +293,7 @@ func (s *clusterState) stepRuns(ctx context.Context, name swarm.StackName) (requ
 
 // currentServices returns the services of the stack's current target revision.
 func (s *clusterState) currentServices(ctx context.Context, record swarm.StackRecord) ([]swarm.Service, error) {
-	if record.Removing {
+	if record.Removing || joint.Vacates(record) {
 		return nil, nil
 	}
 	stack, err := s.content(ctx, status.Target(record).Content)
