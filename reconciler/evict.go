@@ -214,6 +214,11 @@ func (st *replica) moving() bool {
 	return false
 }
 
+// waitsForNode reports whether the replica has stopped, and no node can take its next task.
+func (st *replica) waitsForNode() bool {
+	return st.any((*task).live) && !st.any(func(t *task) bool { return t.live() && !t.unplaced() })
+}
+
 // cancelled reports whether the task was asked to go before it was healthy.
 func (t *task) cancelled() bool {
 	return t.asked() && (t.Status.Healthy.IsZero() || t.Status.Healthy.After(t.DesiredAt))
@@ -236,8 +241,13 @@ func (s *changes) waitsForTurn(st *replica, g target) bool {
 	}
 	sv, limit := st.service, st.service.policy().Parallelism
 	busy := sv.moves
-	if !s.startsFirst(st, g) && !s.rollout.Phase.Ended() {
-		for _, other := range sv.replicas {
+	drains := st.any(func(t *task) bool { return t.unwelcome == drained })
+	sharesTurns := !s.startsFirst(st, g) && !s.rollout.Phase.Ended()
+	for _, other := range sv.replicas {
+		switch {
+		case drains && other.waitsForNode(): // its turn may last as long as its own node is drained
+			busy -= number(other.moving())
+		case sharesTurns:
 			busy += number(s.begins(other) || s.begun(other) && s.busy(other))
 		}
 	}
