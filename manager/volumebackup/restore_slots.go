@@ -87,6 +87,10 @@ func (t *term) planSteps(ctx context.Context, view *store.View, l layout, reques
 		}
 	}
 	steps := l.steps(view, slots, source, request.Backup)
+	wholeVolume := source == l.id && request.Backup == "" && request.Slots == "" && request.Node == ""
+	if wholeVolume && slices.ContainsFunc(steps, func(s restoreStep) bool { return s.err == nil }) {
+		steps = l.steps(view, slots.With(l.scaledAway(view)...), source, "")
+	}
 	if request.Backup == "" {
 		steps = narrow(steps, func(s restoreStep) bool { return s.lost })
 		steps = narrow(steps, func(s restoreStep) bool { return !errors.Is(s.err, errNoBackup) })
@@ -104,6 +108,17 @@ func (t *term) planSteps(ctx context.Context, view *store.View, l layout, reques
 		}
 	}
 	return steps, t.checkAllStopped(ctx, view, l, steps)
+}
+
+// scaledAway returns the unwanted slots that have an intact copy and a backup. Unless they are restored
+// with the others, scaling up brings back the data that the restore was meant to replace.
+func (l layout) scaledAway(view *store.View) (slots []int) {
+	for _, s := range l.steps(view, volumeslots.Recorded(l.copies).Without(l.wanted), l.id, "") {
+		if s.err == nil && !s.lost {
+			slots = append(slots, s.slots.List()...)
+		}
+	}
+	return slots
 }
 
 // checkNextSteps refuses a request that would stop halfway, and leave some replicas with restored data and
