@@ -16,7 +16,9 @@ func startsContainers(w *world, c *command) string {
 	runs := func() bool {
 		for _, s := range w.stack(c.stack()).Services {
 			want := s.Replicas.Of
-			if !w.before.service(s.ID).Scaled {
+			// Before the start, status describes the waiting commit. If that fails, the scale applies again.
+			scaleReturned := s.Scaled && w.stack(c.stack()).Sync == "rolled-back"
+			if !w.before.service(s.ID).Scaled && !scaleReturned {
 				want = max(want, 1)
 			}
 			if got := w.count(s.ID); got < want && s.Starts == nil {
