@@ -30,7 +30,7 @@ func (s Snapshot) domainConflictProblems(r swarm.StackRecord) []Problem {
 }
 
 // handoverProblem explains a stack's sync state if a domain, alias or port that moves is the reason for it.
-func handoverProblem(r swarm.StackRecord, stack Stack) (Problem, bool) {
+func (s Snapshot) handoverProblem(r swarm.StackRecord, stack Stack) (Problem, bool) {
 	handover := r.Rollout.Handover
 	problem := Problem{Code: codeCommitWaiting, Command: "gitswarm status " + string(handover.Peer)}
 	switch {
@@ -40,7 +40,7 @@ func handoverProblem(r swarm.StackRecord, stack Stack) (Problem, bool) {
 			problem.Code = codeRolloutFailed
 		}
 	case r.Rollout.Withdrawn && stack.Sync == RolledBack:
-		problem.Code, problem.Since, problem.Text = codeRolledBack, r.Rollout.Over, rolledBackProblem(r, stack).Text
+		problem.Code, problem.Since, problem.Text = codeRolledBack, r.Rollout.Over, s.rolledBackProblem(r, stack).Text
 	case handover.Ready && stack.Sync == Waiting && r.Problem == nil:
 		problem.Since, problem.Text = r.Rollout.Began, rolloutWaitProblem(r).Text
 	}

@@ -113,7 +113,7 @@ func arrived(r swarm.StackRecord) bool {
 }
 
 func (s Snapshot) syncProblem(r swarm.StackRecord, stack Stack) (Problem, bool) {
-	if problem, ok := handoverProblem(r, stack); ok {
+	if problem, ok := s.handoverProblem(r, stack); ok {
 		return problem, true
 	}
 	name := stack.Name
@@ -121,14 +121,14 @@ func (s Snapshot) syncProblem(r swarm.StackRecord, stack Stack) (Problem, bool) 
 	case Rolling:
 		return Problem{Code: codeRolloutRunning, Since: r.Rollout.Began, Text: s.progress(r, stack), Command: promoteCommand(r)}, true
 	case RolledBack:
-		return rolledBackProblem(r, stack), true
+		return s.rolledBackProblem(r, stack), true
 	case Failed:
 		text := fmt.Sprintf("%s failed: %s", shortCommit(r.Rollout.To.Revision), r.Rollout.Why)
 		failing := r.Rollout.To
 		if !r.Rollout.Turned.IsZero() { // the rollback failed
 			failing = r.Rollout.From
 		}
-		return Problem{Code: codeRolloutFailed, Since: r.Rollout.Over, Text: text, Command: logsCommand(r, failing.Revision)}, true
+		return Problem{Code: codeRolloutFailed, Since: r.Rollout.Over, Text: text, Command: s.logsCommand(r, failing.Revision)}, true
 	case Paused:
 		if r.Rollout.From.Content == r.Rollout.To.Content { // a rollback would leave the revision that works
 			text := fmt.Sprintf("%s paused: %s", cmp.Or(r.Rollout.Operator, "restart"), r.Rollout.Why)
@@ -136,7 +136,7 @@ func (s Snapshot) syncProblem(r swarm.StackRecord, stack Stack) (Problem, bool) 
 		}
 		command := "gitswarm rollback " + name
 		if r.Healthy.Content == "" { // it would go back to nothing
-			command = logsCommand(r, r.Rollout.To.Revision)
+			command = s.logsCommand(r, r.Rollout.To.Revision)
 		}
 		text := fmt.Sprintf("%s paused: %s", shortCommit(r.Rollout.To.Revision), r.Rollout.Why)
 		return Problem{Code: codeRolloutPaused, Since: r.Rollout.Over, Text: text, Command: command}, true
@@ -201,7 +201,7 @@ func heldBack(r swarm.StackRecord) string {
 }
 
 // rolledBackProblem: "77aa102 rolled back to b81e004: web.1 exited 1 after 2s".
-func rolledBackProblem(r swarm.StackRecord, stack Stack) Problem {
+func (s Snapshot) rolledBackProblem(r swarm.StackRecord, stack Stack) Problem {
 	failure := lastFailure(r)
 	bad, why := failure.Revision, failure.Why
 	runs := shortCommit(swarm.Revision(stack.Revision))
@@ -217,7 +217,7 @@ func rolledBackProblem(r swarm.StackRecord, stack Stack) Problem {
 		return variablesProblem(r, codeRolledBack, "rolled back", why)
 	}
 	text := fmt.Sprintf("%s rolled back to %s: %s", shortCommit(bad), runs, why)
-	return Problem{Code: codeRolledBack, Since: r.Rollout.Over, Text: text, Command: logsCommand(r, bad)}
+	return Problem{Code: codeRolledBack, Since: r.Rollout.Over, Text: text, Command: s.logsCommand(r, bad)}
 }
 
 func waitProblem(r swarm.StackRecord) Problem {
@@ -282,8 +282,9 @@ func lastFailure(r swarm.StackRecord) swarm.Quarantined {
 	return swarm.Quarantined{Revision: r.Rollout.To.Revision, Why: r.Rollout.Why}
 }
 
-// logsCommand shows what the replica that failed had to say.
-func logsCommand(r swarm.StackRecord, revision swarm.Revision) string {
+// logsCommand shows what the replica that failed had to say. It names the revision only if a container
+// of it is known: the replica may never have started, or come from a commit that this one superseded.
+func (s Snapshot) logsCommand(r swarm.StackRecord, revision swarm.Revision) string {
 	if r.Rollout.FailedBy == "" {
 		return "gitswarm inspect " + string(r.Name)
 	}
@@ -291,7 +292,18 @@ func logsCommand(r swarm.StackRecord, revision swarm.Revision) string {
 	if i := strings.LastIndexAny(service, ".@"); i > 0 {
 		service = service[:i]
 	}
-	return fmt.Sprintf("gitswarm logs %s/%s --revision %s", r.Name, service, shortCommit(revision))
+	id := swarm.NewServiceID(r.Name, service)
+	ranRevision := func(t swarm.Task) bool {
+		started := t.Node != "" && t.Status.State >= swarm.TaskStarting
+		return started && t.Service == id && t.Revision == revision
+	}
+	switch {
+	case slices.ContainsFunc(s.Tasks[r.Name], ranRevision):
+		return fmt.Sprintf("gitswarm logs %s --revision %s", id, shortCommit(revision))
+	case !r.Rollout.Again.IsZero(): // the environment kept it from starting
+		return "gitswarm inspect " + string(r.Name)
+	}
+	return "gitswarm logs " + string(id)
 }
 
 // behindProblems names replicas that still are what they were before a rollout: it

@@ -36,7 +36,13 @@ func TestStackInDockerSuggestsMigrationCommand(t *testing.T) {
 func TestLogsCommandNamesFailedService(t *testing.T) {
 	for failedBy, want := range map[string]string{"web.1": "web", "relay@k3v9": "relay", "api.v2.10": "api.v2", "agent.v2@k3v9": "agent.v2"} {
 		record := swarm.StackRecord{Name: "shop", Rollout: swarm.Rollout{FailedBy: failedBy}}
-		if got := logsCommand(record, "main@sha1:0123456789"); !strings.HasPrefix(got, "gitswarm logs shop/"+want+" --revision ") {
+		task := swarm.Task{Service: swarm.NewServiceID("shop", want), Node: "n1", Revision: "main@sha1:0123456789"}
+		task.Status.State = swarm.TaskFailed
+		snap := Snapshot{Tasks: map[swarm.StackName][]swarm.Task{"shop": {task}}}
+		if got := snap.logsCommand(record, "main@sha1:9876543210"); got != "gitswarm logs shop/"+want {
+			t.Errorf("%s, taken over by a later commit: %s", failedBy, got)
+		}
+		if got := snap.logsCommand(record, task.Revision); got != "gitswarm logs shop/"+want+" --revision 0123456" {
 			t.Errorf("%s: %s", failedBy, got)
 		}
 	}
@@ -47,7 +53,7 @@ func TestManualRollbackIsNotReportedAsFailure(t *testing.T) {
 	good, bad := rendered("aaaa"), rendered("bbbb")
 	for why, want := range map[string]string{"rolled back by ana": "HOLD", "rolled back": "HOLD", "web.1 exited 1": "FAIL"} {
 		record := swarm.StackRecord{Head: bad, Accepted: good, Quarantine: []swarm.Quarantined{{Content: bad.Key(), Why: why}}}
-		if got := rolledBackProblem(record, Stack{Name: "shop"}); got.Code.Definition().Kind != want {
+		if got := (Snapshot{}).rolledBackProblem(record, Stack{Name: "shop"}); got.Code.Definition().Kind != want {
 			t.Errorf("%q: got %+v, want kind %s", why, got, want)
 		}
 	}
