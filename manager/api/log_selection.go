@@ -73,7 +73,8 @@ func (s *Server) logSearch(ctx context.Context, query logQuery) (search logsearc
 				"run `gitswarm stack history STACK` to list the revisions")
 		}
 		if err != nil {
-			if removed = append(removed, err); !s.hasLogs(ctx, selectors, search.Query.Revision) {
+			known := query.Revision == "" && shot.failedRollout(target)
+			if removed = append(removed, err); !known && !s.hasLogs(ctx, selectors, search.Query.Revision) {
 				return search, err
 			}
 		}
@@ -92,6 +93,16 @@ func (s *Server) logSearch(ctx context.Context, query logQuery) (search logsearc
 		return onlyTasks && !slices.ContainsFunc(search.Tasks, func(task swarm.Task) bool { return task.Node == node.ID })
 	})
 	return search, nil
+}
+
+// failedRollout reports whether a target is the service that failed its stack's last rollout. Status
+// refers to its logs, even if the rollback has removed it and it wrote nothing.
+func (s lookup) failedRollout(target string) bool {
+	chosen, _ := parseTarget(target)
+	record, _ := s.Record(chosen.stack)
+	replica := record.Rollout.FailedBy // "web.1" or "web@NODE"
+	end := strings.LastIndexAny(replica, ".@")
+	return end > 0 && replica[:end] == chosen.service
 }
 
 // logSelectors describes the logs of a valid target, including those of a service's former names. Those
