@@ -155,5 +155,5 @@ func (s *comparison) hasOwn(st *replica) bool {
 		return true
 	}
 	own := s.own(st)
-	return !s.satisfied(st, own) && s.restarts(st, own, t)
+	return own.def != nil && !s.satisfied(st, own) && s.restarts(st, own, t)
 }
