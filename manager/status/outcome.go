@@ -148,7 +148,7 @@ func (w wait) judgeNewest(r swarm.StackRecord, source swarm.Source) (Outcome, bo
 	if why, command := UndeployedVariables(r, source); why != "" {
 		return Outcome{CodeHeld, "held", fmt.Sprintf("%s: %s → %s", r.Name, why, command)}, true
 	}
-	if awaitsVariables(r, source) {
+	if w.awaitsRendering(r, source) {
 		return Outcome{Text: pendingVariablesText(r, source)}, false
 	}
 	if r.AwaitsBuild() {

@@ -83,7 +83,7 @@ func (w wait) judgeChange(r swarm.StackRecord) (Outcome, bool) {
 	}
 	source, _ := w.source(r.Source)
 	isNewest := w.goal.Revision == "" || Matches(r.Head.Revision, w.goal.Revision)
-	if w.goal.Revision != "" && isNewest && awaitsVariables(r, source) { // they may be what the commit lacked
+	if w.goal.Revision != "" && isNewest && w.awaitsRendering(r, source) { // they may be what the commit lacked
 		return current, ended
 	}
 	recorded, decided := outcomeOf(change, part)
@@ -102,6 +102,20 @@ func (w wait) judgeChange(r swarm.StackRecord) (Outcome, bool) {
 		return current, false
 	}
 	return recorded, false
+}
+
+// awaitsRendering reports whether new variables are about to change the stack's state. Until a rename is
+// accepted, the stack has the variables of its former name, which count as pending although nobody set any.
+func (w wait) awaitsRendering(r swarm.StackRecord, source swarm.Source) bool {
+	if !awaitsVariables(r, source) {
+		return false
+	}
+	mayInherit := r.Accepted.Content == "" && r.Head.Variables != ""
+	if !mayInherit || w.goal.Variables || w.Changes == nil {
+		return true
+	}
+	setsVariables := func(c changelog.Change) bool { return c.Kind == changelog.Variables }
+	return slices.ContainsFunc(w.Changes.OpenChanges(r.Name), setsVariables)
 }
 
 // judgeWithoutPart answers for a named stack that the awaited commit has no part for, where the stack's
