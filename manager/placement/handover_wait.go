@@ -156,12 +156,16 @@ func (h *handovers) chain(name swarm.StackName) (all []swarm.StackRecord) {
 }
 
 // failed reports whether a peer cannot do its part. A withdrawn rollout counts only as long as its cause
-// does, or two stacks would keep each other failed.
+// does, or two stacks would keep each other failed. A fix that nobody has approved does not resume one.
 func (h *handovers) failed(peer swarm.StackRecord) bool {
+	own := h.stack.Record
+	withdrawn := own.Rollout.Withdrawn && rolloutFailed(own) || WithdrawnFor(own) != ""
 	for _, r := range h.chain(peer.Name) {
 		switch fixUnderWay := r.Problem != nil && !headFailed(r); {
 		case r.Held() && r.Problem.Hold.Failed:
 			return r.Problem.Hold.After != h.stack.Record.Name
+		case withdrawn && fixUnderWay && r.Problem.Kind == swarm.ProblemApproval:
+			return true
 		case r.Removing, fixUnderWay:
 			return false
 		case WithdrawnFor(r) != "":
