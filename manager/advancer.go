@@ -175,6 +175,10 @@ func (a *advancer) assignResources(ctx context.Context, view *store.View, stackV
 		keepJointRecord(view, &decide)
 		return decide, nil
 	}
+	if len(stackView.Handovers.Displaced) > 0 { // cron jobs and one-off commands may write the data too
+		_, runs := swarm.SplitRuns(view.Tasks(decision.Stack))
+		clearRuns(view, &decide.Decision, slices.DeleteFunc(runs, swarm.Task.IsPreStart))
+	}
 	decide.EndScale = endedScales(stackView, decision)
 	if err := a.storePartialRollback(ctx, &decide); err != nil {
 		return decide, err

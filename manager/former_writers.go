@@ -7,6 +7,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/util/codec"
 	"github.com/gitswarm/gitswarm/manager/internal/guard"
+	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/reconciler"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -27,8 +28,14 @@ func (s *clusterState) formerWriters(ctx context.Context, view *store.View, stac
 		return slices.ContainsFunc(w.Spec.Mounts, func(m swarm.Mount) bool { return len(view.CopiesOf(swarm.VolumeID(m.WrittenData(w.Stack)))) > 0 })
 	})
 	for record := range view.EachStack() {
-		if record.Leaves() && record.Joint.MayReturn() && len(view.Tasks(record.Name)) == 0 {
-			continue // only its record is left, and it returns only after its receivers have stopped
+		if record.Leaves() && record.Joint.MayReturn() {
+			healthy, err := s.content(ctx, record.Healthy.Content)
+			if err != nil {
+				return nil, err
+			}
+			if len(view.Tasks(record.Name)) == 0 || placement.HasMadeWay(view, *record, healthy, stack.Accepted) {
+				continue // its writers are gone, and return only after its receivers have stopped
+			}
 		}
 		if reused && record.Name != stack.Record.Name {
 			rivals, err := s.stayingRivals(ctx, view, *record, added)

@@ -139,7 +139,10 @@ func (r *jointRound) part(record swarm.StackRecord, opens windowCache) *joint.Pa
 		Idle: isIdle(r.view, record, c.healthy), Stopped: record.Accepted.Content == record.Healthy.Content,
 	}
 	if record.Removing {
-		p.Stopped = len(r.view.Tasks(record.Name)) == 0
+		peer, _ := r.view.Stack(record.Rollout.Handover.Peer)
+		receiver, err := r.content(r.ctx, peer.Accepted.Content)
+		r.err = errors.Join(r.err, err)
+		p.Stopped = len(r.view.Tasks(record.Name)) == 0 || placement.HasMadeWay(r.view, record, c.healthy, receiver)
 	}
 	if joint.Vacates(record) {
 		p.Runs = slices.ContainsFunc(r.view.Tasks(record.Name), func(t swarm.Task) bool { return t.Status.State.Live() })
@@ -303,7 +306,8 @@ func keepJointRecord(view *store.View, decide *store.Decide) {
 	if !record.Joint.MayReturn() && !joint.Vacates(record) {
 		return
 	}
-	emptied := clearRuns(view, decision) && decision.Gone
+	_, runs := swarm.SplitRuns(view.Tasks(record.Name))
+	emptied := clearRuns(view, decision, runs) && decision.Gone
 	if decision.Gone {
 		decision.Gone, decision.Events = false, nil
 	}
@@ -321,8 +325,7 @@ func keepJointRecord(view *store.View, decide *store.Decide) {
 
 // clearRuns stops and then forgets a stack's pre_start steps, cron jobs and one-off commands, which otherwise
 // go only with its record. It reports whether none is left. Like a replica, a run on a lost node is not awaited.
-func clearRuns(view *store.View, decision *swarm.Decision) bool {
-	_, runs := swarm.SplitRuns(view.Tasks(decision.Stack))
+func clearRuns(view *store.View, decision *swarm.Decision, runs []swarm.Task) bool {
 	down, gone := lostNodes(view, runs)
 	cleared := true
 	for _, run := range runs {

@@ -219,12 +219,47 @@ func TestMoveOfAHostPortIsPlanned(t *testing.T) {
 // requireSite fails the test if the site is ever without a backend.
 func (s *site) requireSite() {
 	s.withAgentPaused(func() {
+		others := s.observe
 		s.observe = func(v *store.View) {
+			others(v)
 			if id := serverOfSite(v); backendOf(v, id).ID == "" {
 				s.Errorf("at index %d, %q has the site, but no backend", v.Index(), id)
 			}
 		}
 	})
+}
+
+func TestMoveOfADatabaseKeepsTheSiteOfARemovedStackUp(t *testing.T) {
+	t.Parallel()
+	withApp := func(stack string) string {
+		app := serviceWith("app", "depends_on: [db], "+siteKeys)
+		return strings.Replace(stack, "services:\n", "services:\n"+app, 1)
+	}
+	for name, c := range map[string]struct {
+		receiver swarm.StackName
+		stalls   bool
+	}{"new stack": {"next", false}, "existing stack": {"data", false}, "failing pull": {"data", true}} {
+		t.Run(name, func(t *testing.T) {
+			file := string(c.receiver) + "/compose.yaml"
+			s := siteBeforeMove(t, withApp(withDatabase("{}")))
+			s.requireSite()
+			s.withAgentPaused(func() {
+				broken := withApp(withDatabaseKeys(wasShopVolume, "command: [a], x-gitswarm: {progress_deadline: 10s}, "))
+				broken = strings.Replace(broken, "{http:", "{progress_deadline: 10s, http:", 1)
+				s.pushAndApprove(map[string]string{"shop/compose.yaml": "", file: broken})
+				if s.crashes(swarm.NewServiceID(c.receiver, "db")); c.stalls {
+					s.unpullable = s.crashing
+				}
+			})
+			s.changesEnd(changelog.RolledBack)
+			s.databaseRunsIn("shop", "shop")
+
+			s.pushAndApprove(map[string]string{file: withApp(withDatabase(wasShopVolume))})
+			s.databaseRunsIn(c.receiver, c.receiver)
+			s.siteIsAt(swarm.NewServiceID(c.receiver, "app"))
+			s.moveIsOver()
+		})
+	}
 }
 
 func TestMoveByRenameAndRollbackKeepsTheSiteUp(t *testing.T) {

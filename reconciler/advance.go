@@ -30,7 +30,7 @@ func Advance(view View, now time.Time) swarm.Decision {
 	case view.Record.IsStopped():
 		s.stopAll()
 	case view.Record.Removing:
-		s.hold()
+		s.leaveInPart()
 	case s.corrupt() != "":
 		s.giveUp(s.corrupt())
 	default:

@@ -13,6 +13,7 @@ type Handovers struct {
 	swarm.Handover                     // with another stack; until it is over, the rollout removes nothing
 	Postpones      bool                // the rollout does not even begin until then
 	Receivers      map[string][]string // within the stack, by giver
+	Displaced      []string            // services of a removed stack that stop first, because another stack takes their data
 }
 
 // Proven returns the services whose replicas have all passed their monitor period.

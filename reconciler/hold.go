@@ -8,8 +8,10 @@ import (
 
 // hold keeps every replica as it is: what was begun is finished, what ends is
 // restarted as what it was, and nothing else of the rollout is touched.
-func (s *step) hold() {
-	for _, sv := range s.services {
+func (s *step) hold() { s.holdServices(s.services) }
+
+func (s *step) holdServices(services []*service) {
+	for _, sv := range services {
 		for _, st := range sv.replicas {
 			if s.tendOldVersion(st) {
 				continue

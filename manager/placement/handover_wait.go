@@ -36,7 +36,8 @@ func (p *Placer) Handovers(view *store.View, stack reconciler.View) (result reco
 		}
 	}
 	givers := h.awaitedGivers(added)
-	waits := append(h.awaitedReceivers(dropped, wanted, next), givers...)
+	waits, displaced := h.awaitedReceivers(dropped, wanted, next)
+	waits, result.Displaced = append(waits, givers...), displaced
 	if len(waits) > 0 {
 		failed := slices.IndexFunc(waits, func(w swarm.Handover) bool { return w.Failed })
 		result.Handover = waits[max(failed, 0)]
@@ -61,10 +62,11 @@ func (h *handovers) isActive(id swarm.ServiceID) bool {
 	return h.runs(id, swarm.TaskNew)
 }
 
-// awaitedReceivers returns a wait for each dropped claim that another stack has yet to take.
-func (h *handovers) awaitedReceivers(dropped, wanted []claim, next *swarm.Stack) (waits []swarm.Handover) {
+// awaitedReceivers returns a wait for each dropped claim that another stack has yet to take, and the
+// services that must stop meanwhile.
+func (h *handovers) awaitedReceivers(dropped, wanted []claim, next *swarm.Stack) (waits []swarm.Handover, displaced []string) {
 	if h.stack.Healthy == nil {
-		return nil
+		return nil, nil
 	}
 	moves := h.outgoing(dropped...)
 	outranked := make(map[swarm.StackName]bool) // they cannot begin, so they take nothing
@@ -75,8 +77,17 @@ func (h *handovers) awaitedReceivers(dropped, wanted []claim, next *swarm.Stack)
 	}
 	for _, m := range moves {
 		receiver := h.record(m.to.service.Stack())
-		if h.gives(m, next) && !outranked[receiver.Name] && !h.goesFirst(receiver, next) {
-			waits = append(waits, h.waitFor(receiver, m))
+		if !h.gives(m, next) || outranked[receiver.Name] {
+			continue
+		}
+		if first, all := h.stopsFirst(receiver, next); !all && !slices.Contains(first, m.from.service.Name()) {
+			wait := h.waitFor(receiver, m)
+			wait.Failed = wait.Failed && len(first) == 0 // otherwise this stack is about to roll back
+			if displaced = append(displaced, first...); len(first) > 0 {
+				waits = slices.Insert(waits, 0, wait) // the stored peer is the one whose deadline counts
+			} else {
+				waits = append(waits, wait)
+			}
 		}
 	}
 	for _, c := range dropped {
@@ -91,7 +102,7 @@ func (h *handovers) awaitedReceivers(dropped, wanted []claim, next *swarm.Stack)
 		}
 		break
 	}
-	return waits
+	return waits, displaced
 }
 
 // unreadablePeer returns a stack of the same change whose claims are unknown, because it could not be rendered.
@@ -189,8 +200,9 @@ func rolloutFailed(r swarm.StackRecord) bool {
 }
 
 // goesFirst reports whether a receiver cannot start until this stack has reached its next content. It may
-// also wait for a third stack that cannot: through after:, or for a network or volume.
-func (h *handovers) goesFirst(receiver swarm.StackRecord, next *swarm.Stack) bool {
+// also wait for a third stack that cannot: through after:, or for a network or volume. The data and
+// the capacity of the stopped services count as free.
+func (h *handovers) goesFirst(receiver swarm.StackRecord, next *swarm.Stack, stopped ...string) bool {
 	seen := make(map[swarm.StackName]bool)
 	for receiver.Held() && receiver.Problem.Hold.After != "" && !seen[receiver.Name] {
 		if seen[receiver.Name] = true; receiver.Problem.Hold.After == h.stack.Record.Name {
@@ -202,7 +214,9 @@ func (h *handovers) goesFirst(receiver swarm.StackRecord, next *swarm.Stack) boo
 	if content == nil || h.stack.Healthy == nil || rolloutFailed(receiver) {
 		return false
 	}
-	blocks := func(r swarm.StackRecord) bool { return h.isDisplacedBy(r, next) || h.holdsRoomOf(r, next) }
+	blocks := func(r swarm.StackRecord) bool {
+		return h.isDisplacedBy(r, next, stopped) || h.holdsRoomOf(r, next, stopped)
+	}
 	return blocks(receiver) || len(h.placer.MissingExternals(h.view, content)) > 0 && slices.ContainsFunc(h.changingPeers(), blocks)
 }
 
@@ -219,7 +233,7 @@ func (h *handovers) changingPeers() (all []swarm.StackRecord) {
 
 // holdsRoomOf reports whether a waiting stack fits on the nodes only after this one has reached its next
 // content, possibly together with other stacks that wait for a handover.
-func (h *handovers) holdsRoomOf(waiting swarm.StackRecord, next *swarm.Stack) bool {
+func (h *handovers) holdsRoomOf(waiting swarm.StackRecord, next *swarm.Stack, stopped []string) bool {
 	if waiting.Rollout.Phase != swarm.PhaseWaiting || waiting.Removing || waiting.Frozen() {
 		return false
 	}
@@ -228,6 +242,11 @@ func (h *handovers) holdsRoomOf(waiting swarm.StackRecord, next *swarm.Stack) bo
 		return false
 	}
 	var anyway, all Prospect
+	for _, t := range h.stack.Tasks {
+		if slices.Contains(stopped, t.Service.Name()) {
+			anyway.stopped = append(anyway.stopped, t.ID)
+		}
+	}
 	all.Add(h.view, h.stack.Record.Name, h.stack.Healthy, next)
 	for _, other := range h.changingPeers() {
 		all.Add(h.view, other.Name, h.content(other.Healthy), h.next(other))
@@ -240,12 +259,15 @@ func (h *handovers) holdsRoomOf(waiting swarm.StackRecord, next *swarm.Stack) bo
 }
 
 // isDisplacedBy reports whether a stack needs data, a port, an address or a subnet that this one gives up.
-func (h *handovers) isDisplacedBy(receiver swarm.StackRecord, next *swarm.Stack) bool {
+func (h *handovers) isDisplacedBy(receiver swarm.StackRecord, next *swarm.Stack, stopped []string) bool {
 	name, content := h.stack.Record.Name, h.content(receiver.Accepted)
 	if content == nil || receiver.Removing {
 		return false
 	}
 	for _, old := range h.stack.Healthy.Services {
+		if slices.Contains(stopped, swarm.DeclaredService(old.Name)) {
+			old.Task.Mounts = nil
+		}
 		kept, _ := next.Service(old.Name)
 		for _, service := range content.Services {
 			if displaces(receiver.Name, service, name, old) && !displaces(receiver.Name, service, name, kept) {
@@ -261,15 +283,19 @@ func (h *handovers) isDisplacedBy(receiver swarm.StackRecord, next *swarm.Stack)
 
 // displaces reports whether a service needs the data, a host-mode port or a fixed address of an old one.
 func displaces(stack swarm.StackName, service swarm.Service, oldStack swarm.StackName, old swarm.Service) bool {
-	singleWriters := singlewriter.Required(&service) && singlewriter.Required(&old)
 	return anyPair(service.Task.HostPorts, slices.Concat(old.Ports, old.Task.HostPorts), swarm.Port.Excludes) ||
 		anyPair(service.Ports, old.Task.HostPorts, swarm.Port.Excludes) ||
-		singleWriters && anyPair(service.Task.Mounts, old.Task.Mounts, func(a, b swarm.Mount) bool {
-			return a.WrittenData(stack) != "" && a.WrittenData(stack) == b.WrittenData(oldStack)
-		}) ||
+		needsData(stack, service, oldStack, old) ||
 		anyPair(service.Task.Networks, old.Task.Networks, func(a, b swarm.Attachment) bool {
 			return a.Address != "" && a.Address == b.Address
 		})
+}
+
+func needsData(stack swarm.StackName, service swarm.Service, oldStack swarm.StackName, old swarm.Service) bool {
+	singleWriters := singlewriter.Required(&service) && singlewriter.Required(&old)
+	return singleWriters && anyPair(service.Task.Mounts, old.Task.Mounts, func(a, b swarm.Mount) bool {
+		return a.WrittenData(stack) != "" && a.WrittenData(stack) == b.WrittenData(oldStack)
+	})
 }
 
 func anyPair[T any](first, second []T, match func(a, b T) bool) bool {

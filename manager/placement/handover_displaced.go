@@ -1,0 +1,70 @@
+package placement
+
+import (
+	"slices"
+
+	"github.com/gitswarm/gitswarm/internal/singlewriter"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// A removed stack whose receiver needs only its data stops the services that write it. The others keep
+// serving until their claims have moved. A stack that stays cannot do so, because the automatic rollback of
+// its unfinished rollout would restart the writers.
+
+// displacedBy returns the services of a giver that write data which a receiver must write alone.
+func displacedBy(receiver, giver *swarm.Stack) (names []string) {
+	if receiver == nil || giver == nil {
+		return nil
+	}
+	for _, service := range receiver.Services {
+		if !singlewriter.Required(&service) {
+			continue
+		}
+		writer := swarm.Writer{Stack: receiver.Name, Spec: &service.Task}
+		for _, old := range giver.Services {
+			shared := writer.Shared(swarm.Writer{Stack: giver.Name, Spec: &old.Task})
+			if len(shared) > 0 || needsData(receiver.Name, service, giver.Name, old) {
+				names = append(names, swarm.DeclaredService(old.Name))
+			}
+		}
+	}
+	return names
+}
+
+// mayLeaveInPart reports whether a removed stack runs only its healthy revision, and can get its data back.
+func mayLeaveInPart(r swarm.StackRecord) bool {
+	converged := r.Rollout.Phase == swarm.PhaseHealthy || r.Rollout.Phase == swarm.PhaseRolledBack
+	return converged && r.Leaves() && r.Joint.MayReturn()
+}
+
+// HasMadeWay reports whether a removed stack that still serves claims has nothing left that could write a
+// receiver's data. The reconciler does not start a service of such a stack once its last task is gone.
+func HasMadeWay(view *store.View, giver swarm.StackRecord, healthy, receiver *swarm.Stack) bool {
+	return mayLeaveInPart(giver) && giver.Rollout.Handover.Peer != "" && areGone(view, giver.Name, displacedBy(receiver, healthy))
+}
+
+// areGone reports whether there are displaced services, and neither they nor a one-off command can still write.
+func areGone(view *store.View, stack swarm.StackName, displaced []string) bool {
+	for t := range view.EachTask(stack) {
+		isCommand, finishedRun := t.Run != nil && !t.IsPreStart(), t.Run != nil && !t.Status.State.Live()
+		if !finishedRun && (isCommand || slices.Contains(displaced, t.Service.Name())) {
+			return false
+		}
+	}
+	return len(displaced) > 0
+}
+
+// stopsFirst returns the services that this stack stops for a receiver, or whether all of it goes first.
+func (h *handovers) stopsFirst(receiver swarm.StackRecord, next *swarm.Stack) (displaced []string, all bool) {
+	own := h.stack.Record
+	displaced = displacedBy(h.content(receiver.Accepted), h.stack.Healthy)
+	if len(displaced) == 0 || !mayLeaveInPart(own) || receiver.Held() {
+		irreversible := own.Leaves() && !own.Joint.MayReturn() && areGone(h.view, own.Name, displaced)
+		return nil, irreversible || h.goesFirst(receiver, next)
+	}
+	for _, peer := range h.changingPeers() { // the receiver may depend on them
+		displaced = append(displaced, displacedBy(h.next(peer), h.stack.Healthy)...)
+	}
+	return displaced, h.goesFirst(receiver, next, displaced...)
+}
