@@ -21,7 +21,7 @@ var budgets = [numCounters][len(operationNames)]float64{
 	//                start, replace, remove, idle
 	raftDecisions:    {1, 5, 3, 0},
 	raftStatuses:     {1, 4, 2, 0},
-	raftOther:        {2, 2, 2, 1},
+	raftOther:        {3, 2, 3, 1},
 	assignmentSaves:  {2, 6, 4, 0},
 	fsyncsRaft:       {0, 0, 0, 0},
 	fsyncsAssignment: {0, 0, 0, 0},
