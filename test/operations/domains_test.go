@@ -121,10 +121,9 @@ func (w *world) checkRequests(domain, service string) {
 		s := o.service(receiver)
 		return o.stack(stackOf(receiver)).Stopped != nil || s.Scaled && s.Replicas.Of == 0
 	}
-	renamed := w.awaitsRename(stackOf(service))
 	if w.applies("requests", skipIf(!slices.Contains(rollingSteps, w.label), "the step is not a rolling update"),
 		skipIf(w.withdrawn[domain], "a commit removed the domain"), w.before.skipUnlessAtRest(stackOf(service)),
-		skipIf(switchedOff(w.before), "the user stopped the receiver"), skipIf(renamed, "a renamed stack restarts"),
+		skipIf(switchedOff(w.before), "the user stopped the receiver"),
 		skipIf(w.overlap != nil, "another command ran meanwhile"), w.skipUnlessPlaceable(),
 	) && w.visitor.failures[domain] != nil {
 		w.fail("requests", "%s served %s, and a request failed %v", service, domain, w.visitor.failures[domain])
