@@ -32,6 +32,21 @@ func (o observation) wanted(service string) int {
 	return 0
 }
 
+// outlastsRename reports whether a container runs a service under a former name of its stack, as behind a canary.
+func (w *world) outlastsRename(k container, service string) bool {
+	stack := strings.TrimSuffix(stackOf(service), stagingSuffix)
+	names := []string{stack}
+	for i := 0; i < len(names); i++ {
+		for _, commit := range w.commits {
+			if was := commit.stacks[names[i]].was; was != "" && !slices.Contains(names, was) {
+				names = append(names, was)
+			}
+		}
+	}
+	former, sameService := strings.CutSuffix(k.service(), strings.TrimPrefix(service, stack))
+	return sameService && slices.Contains(names, former) && w.before.stack(k.stack()).Name == ""
+}
+
 // checkBudget verifies that each member that stopped during the step did so while all others served.
 func (w *world) checkBudget() {
 	before := maps.Clone(w.groups)
@@ -58,7 +73,7 @@ func (w *world) checkBudget() {
 			serving := map[string]bool{}
 			for _, k := range append(stop.others, stop.container) {
 				// After a rollback across a rename, the container's environment has the stack's former name.
-				if k.service() == service || strings.HasPrefix(k.id, service+".") {
+				if k.service() == service || strings.HasPrefix(k.id, service+".") || w.outlastsRename(k, service) {
 					serving[strings.TrimSuffix(service+"."+k.slot, ".")] = true
 				}
 			}
