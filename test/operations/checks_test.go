@@ -99,7 +99,8 @@ func (w *world) isUnchanged(stack string) bool {
 func (w *world) checkProgress() {
 	stuck := func(st api.Stack) bool {
 		begun := st.Removing || st.Rollout != nil && st.Rollout.Phase == "progressing"
-		return begun && st.Stopped == nil && st.Suspended == "" && !w.inCanary(st.Name)
+		waits := w.awaitsCanary(st.Name) || st.Removing && w.gaveToCanary(st.Name)
+		return begun && st.Stopped == nil && st.Suspended == "" && !waits
 	}
 	moves := func() bool { return !slices.ContainsFunc(w.status.Stacks, stuck) }
 	if moves() {
@@ -107,6 +108,24 @@ func (w *world) checkProgress() {
 	} else if w.applies("progress", w.skipInOutage(), w.skipUnlessPlaceable()) && !w.eventually(moves) {
 		w.fail("progress", "the rollout or removal of %s does not end", w.status.Stacks[slices.IndexFunc(w.status.Stacks, stuck)].Name)
 	}
+}
+
+// awaitsCanary reports whether a stack has a canary, or tells the user that a move waits for a stack with one.
+func (o observation) awaitsCanary(stack string) bool {
+	return o.inCanary(stack) || slices.ContainsFunc(o.status.Problems, func(p api.Problem) bool {
+		_, rest, _ := strings.Cut(p.Text, " until stack ")
+		peer, _, waits := strings.Cut(rest, " is ready for the move")
+		return p.Subject == stack && waits && o.inCanary(peer)
+	})
+}
+
+// gaveToCanary reports whether a stack runs nothing, and a stack with a canary has taken over one of its
+// services or volumes. It must be able to take them back if that canary fails.
+func (w *world) gaveToCanary(stack string) bool {
+	return len(w.of(stack)) == 0 && slices.ContainsFunc(w.running, func(k container) bool {
+		_, moved := w.specs[stack+strings.TrimPrefix(k.service(), k.stack())]
+		return (moved || stackOf(k.volume) == stack) && w.inCanary(k.stack())
+	})
 }
 
 // checkHeld verifies that a commit changes nothing while the deployment window is closed, or while
