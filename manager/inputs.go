@@ -144,10 +144,10 @@ func (a *accepter) keepUntouched(ctx context.Context, c *commit, running map[swa
 			candidate.head, stays = candidate.record.Head, false
 			candidate.head.Content = content
 		}
-		if old := candidate.record; candidate.touch == touchNo && old.Applied == nil && old.Problem != nil && (old.Problem.Kind == swarm.ProblemWaiting || old.AwaitsBuild()) {
+		if candidate.isOnlyRetried() {
 			// A stack that is only retried stays with the commit that changed it, so that a wait
 			// for a later commit does not depend on it.
-			candidate.head = withContent(old.Head, candidate.head)
+			candidate.head = withContent(candidate.record.Head, candidate.head)
 		}
 		if !stays {
 			left = append(left, candidate)
@@ -163,6 +163,19 @@ func (a *accepter) keepUntouched(ctx context.Context, c *commit, running map[swa
 	}
 	c.candidates = left
 	return nil
+}
+
+// isOnlyRetried reports whether an untouched stack was read again because it waited, or is refused once more.
+func (c *candidate) isOnlyRetried() bool {
+	old := c.record
+	if c.touch != touchNo || old.Applied != nil || old.Problem == nil {
+		return false
+	}
+	refuses := func(p *swarm.Problem) bool {
+		return p != nil && (p.Kind == swarm.ProblemLoad || p.Kind == swarm.ProblemPolicy)
+	}
+	refusedAgain := refuses(old.Problem) && refuses(c.problem)
+	return old.Problem.Kind == swarm.ProblemWaiting || old.AwaitsBuild() || refusedAgain
 }
 
 // stays reports whether a stack keeps its record though it was rendered: no
