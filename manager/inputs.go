@@ -168,8 +168,12 @@ func (a *accepter) keepUntouched(ctx context.Context, c *commit, running map[swa
 // isOnlyRetried reports whether an untouched stack was read again because it waited, or is refused once more.
 func (c *candidate) isOnlyRetried() bool {
 	old := c.record
-	if c.touch != touchNo || old.Applied != nil || old.Problem == nil {
+	if c.touch != touchNo || old.Problem == nil {
 		return false
+	}
+	if old.Applied != nil {
+		waitsAgain := old.Problem.Kind == swarm.ProblemApplied && c.problem != nil && c.problem.Kind == swarm.ProblemApplied
+		return waitsAgain && c.head.Variables == old.Head.Variables
 	}
 	refuses := func(p *swarm.Problem) bool {
 		return p != nil && (p.Kind == swarm.ProblemLoad || p.Kind == swarm.ProblemPolicy)
