@@ -216,7 +216,8 @@ func (w *world) readHistory() histories {
 		w.get("/v1/stacks/"+st.Name+"/history", &rows) // fails if the stack has just been removed
 		all[st.Name] = rows
 		for _, row := range rows {
-			key := fmt.Sprintf("change %s of %s (rollout %d)", row.Change, st.Name, row.ID)
+			// IDs start again when `down` has removed a local cluster.
+			key := fmt.Sprintf("change %s of %s (rollout %d, begun %s)", row.Change, st.Name, row.ID, row.Began.UTC())
 			if was := w.outcomes[key]; was != "" && w.applies("history") && was != row.outcome() {
 				w.fail("history", "%s was %s, and is now %s", key, was, row.outcome())
 			}
