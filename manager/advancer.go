@@ -172,6 +172,7 @@ func (a *advancer) noteRevoked(ctx context.Context, view *store.View, stack *rec
 func (a *advancer) assignResources(ctx context.Context, view *store.View, stackView reconciler.View, decision swarm.Decision) (store.Decide, error) {
 	decide := store.Decide{Decision: decision, Volumes: a.placer.AdoptSlots(view, stackView)}
 	if stackView.Record.Leaves() && stackView.Handovers.Peer == "" {
+		a.placer.ReleaseSharedDomains(view, stackView, &decide)
 		keepJointRecord(view, &decide)
 		return decide, nil
 	}

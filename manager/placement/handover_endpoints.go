@@ -46,7 +46,8 @@ func (h *handovers) divide(target reconciler.Destination, due func(m move, dropp
 		switch {
 		case c.isAlias():
 		case !keeps: // its endpoint is as it was, and must not hide a route that stays
-			if !awaited && slices.ContainsFunc(h.moves([]claim{c}, wanted...), func(m move) bool { return due(m, true) }) {
+			replaced := slices.ContainsFunc(h.moves([]claim{c}, wanted...), func(m move) bool { return due(m, true) })
+			if !awaited && (replaced || h.hidesSharedDomain(c)) {
 				taken = append(taken, c)
 			}
 		case slices.Contains(taken, c):
@@ -69,6 +70,32 @@ func (h *handovers) divide(target reconciler.Destination, due func(m move, dropp
 		d.endpoints[c.service] = c.removeFrom(e)
 	}
 	return d
+}
+
+// hidesSharedDomain reports whether a service that is being removed has a domain that another stack serves too.
+func (h *handovers) hidesSharedDomain(c claim) bool {
+	stops := h.stack.Record.Leaves() || !h.runs(c.service, swarm.TaskHealthy)
+	return c.host != "" && stops && slices.ContainsFunc(h.others(), func(other claim) bool {
+		return other.overlaps(c) && h.runs(other.service, swarm.TaskHealthy)
+	})
+}
+
+// ReleaseSharedDomains takes from a stack that is being removed the routes that would hide another stack's.
+func (p *Placer) ReleaseSharedDomains(view *store.View, stack reconciler.View, decide *store.Decide) {
+	if len(view.Grants()) == 0 { // only a grant lets stacks share a domain
+		return
+	}
+	h := p.newHandovers(view, stack)
+	for _, e := range view.EndpointsOf(stack.Record.Name) {
+		shared := slices.DeleteFunc(claimsOf(e.Service, e.Routes, nil), func(c claim) bool { return !h.hidesSharedDomain(c) })
+		rest := e
+		for _, c := range shared {
+			rest = c.removeFrom(rest)
+		}
+		if !sameEndpoint(e, rest) {
+			decide.Endpoints = append(decide.Endpoints, rest)
+		}
+	}
 }
 
 // undivided returns the claims of a service if nothing moves. One that is being removed keeps what it has.
