@@ -2,6 +2,7 @@ package manager
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -11,6 +12,33 @@ import (
 	"github.com/gitswarm/gitswarm/reconciler"
 	"github.com/gitswarm/gitswarm/swarm"
 )
+
+// Scale sets the replicas of services until a revision changes them.
+func (m *Manager) Scale(ctx context.Context, name swarm.StackName, replicas map[string]int, by string) error {
+	_, stack, err := m.revision(ctx, name, revisions.Base)
+	if err != nil {
+		return fmt.Errorf("scale %s: %w", name, err)
+	}
+	for service, n := range replicas {
+		found, ok := stack.Service(service)
+		switch {
+		case !ok:
+			return fmt.Errorf("scale %s: %w", name, known(stack, []string{service}))
+		case found.Mode != swarm.Replicated:
+			return fmt.Errorf("scale %s/%s: its mode is %s; only replicated services can be scaled", name, service, found.Mode)
+		case n > 1 && slices.ContainsFunc(found.Task.Networks, func(a swarm.Attachment) bool { return a.Address != "" }):
+			return fmt.Errorf("scale %s/%s: its Compose file sets ipv4_address, which allows only one replica; remove that first", name, service)
+		case n > 1 && found.Standby != nil:
+			return fmt.Errorf("scale %s/%s: its Compose file sets x-gitswarm.standby, which allows only one replica; remove that first", name, service)
+		case n < 0 || n > maxReplicas:
+			return fmt.Errorf("scale %s/%s: invalid replica count %d: must be between 0 and %d", name, service, n, maxReplicas)
+		}
+	}
+	return m.operate(ctx, by, store.Operate{Stack: name, Scale: replicas})
+}
+
+// maxReplicas bounds one service, as the compose loader does.
+const maxReplicas = 10_000
 
 // addScaleEnds completes a command with the scales that the revisions which it accepts will end.
 func (r *renderer) addScaleEnds(ctx context.Context, command store.Command) error {

@@ -1,0 +1,162 @@
+package manager
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/manager/internal/revisions"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/reconciler"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// Retry forgets the quarantine of a stack's newest commit and tries it again, at once.
+func (m *Manager) Retry(ctx context.Context, name swarm.StackName, by string) error {
+	record, err := m.record(name)
+	if err != nil {
+		return fmt.Errorf("retry %s: %w", name, err)
+	}
+	if record.Problem != nil && record.Problem.Kind == swarm.ProblemWaiting {
+		return m.watches.Retry(ctx, record.Source)
+	}
+	if record.AwaitsBuild() {
+		return m.operate(ctx, by, store.Operate{Stack: name, Retry: true})
+	}
+	if record.Head.Content == "" {
+		return fmt.Errorf("retry %s: latest commit %s has no valid stack: %s", name, record.Head.Revision.Short(), problemText(record))
+	}
+	if err := m.rotation().RenewWaiting(ctx, name, ""); err != nil {
+		return fmt.Errorf("retry %s: %w", name, err)
+	}
+	record, _ = m.store.View().Stack(name)
+	_, err = m.switchRevision(ctx, record, control.Switch{Retry: true}, "", by)
+	return err
+}
+
+// switchRevision carries out a rollback or retry, and returns the revision that it leads to. The plan is
+// the ID that the user has approved, if any.
+func (m *Manager) switchRevision(ctx context.Context, record swarm.StackRecord, request control.Switch, plan, by string) (swarm.Revision, error) {
+	name, approval := record.Name, consent{by: bySwitch, plan: plan, subject: request.Member(record)}
+	if !request.Retry {
+		target, err := m.renewedTarget(ctx, record, request)
+		if err != nil {
+			return "", fmt.Errorf("roll back %s: %w", name, err)
+		}
+		// Undoing a rollback returns to the newest commit, which is a retry.
+		if target.Content != record.Head.Content || target.Variables != record.Head.Variables || revisions.Failure(record) == nil {
+			return target.Revision, m.rollBackTo(ctx, record, target, approval, by)
+		}
+	}
+	m.allocating.Lock() // else a step between the two would find that it has to wait
+	defer m.allocating.Unlock()
+	if err := m.admitAs(ctx, store.Command{By: by, Operate: &store.Operate{Stack: name, Retry: true}}, approval); err != nil {
+		return "", err
+	}
+	return record.Head.Revision, m.skipBackoff(ctx, name)
+}
+
+// rollBackTo admits a rollback. If that restores stored variables, the newest commit is rendered with them.
+func (m *Manager) rollBackTo(ctx context.Context, record swarm.StackRecord, target swarm.Rendered, approval consent, by string) error {
+	if err := m.admitAs(ctx, store.Command{By: by, Operate: &store.Operate{Stack: record.Name, Rollback: &target, PastBlocked: true}}, approval); err != nil {
+		return err
+	}
+	if now, _ := m.store.View().Stack(record.Name); now.VariablesPending && !record.VariablesPending {
+		_ = m.watches.Retry(ctx, record.Source) // otherwise the next poll does it
+	}
+	return nil
+}
+
+// skipBackoff ends the wait of a rollout that the environment made fail.
+func (m *Manager) skipBackoff(ctx context.Context, name swarm.StackName) error {
+	for {
+		stackView, _, err := m.viewStack(ctx, m.store.View(), name)
+		if err != nil {
+			return fmt.Errorf("retry %s: %w", name, err)
+		}
+		decision := reconciler.Retry(stackView, m.store.Now())
+		if decision.Empty() {
+			return nil
+		}
+		err = m.propose(ctx, store.Command{At: m.store.Now(), Decide: &store.Decide{Decision: decision}})
+		if !errors.Is(err, store.ErrStale) { // else a commit, or another person, was faster: look again
+			return err
+		}
+	}
+}
+
+// Rollback accepts an earlier revision again and quarantines the newer
+// content. The empty revision means the last healthy one before the one that
+// is accepted now.
+func (m *Manager) Rollback(ctx context.Context, name swarm.StackName, to swarm.Revision, by string) (swarm.Revision, error) {
+	record, err := m.record(name)
+	if err != nil {
+		return "", fmt.Errorf("roll back %s: %w", name, err)
+	}
+	return m.switchRevision(ctx, record, control.Switch{To: to}, "", by)
+}
+
+// RollbackToRollout is like Rollback, but selects a retained rollout. One revision may have had several,
+// with different variables or images.
+func (m *Manager) RollbackToRollout(ctx context.Context, name swarm.StackName, rollout uint64, by string) (swarm.Revision, error) {
+	record, err := m.record(name)
+	if err != nil {
+		return "", fmt.Errorf("roll back %s: %w", name, err)
+	}
+	return m.switchRevision(ctx, record, control.Switch{Rollout: rollout}, "", by)
+}
+
+// renewedTarget is what to roll back to, with the secrets of now. A revision that differs
+// by its former secrets alone from the accepted one is none, unless it still serves: then
+// the new secret is what is rolled back.
+func (r *renderer) renewedTarget(ctx context.Context, record swarm.StackRecord, request control.Switch) (swarm.Rendered, error) {
+	for {
+		target, err := rollbackTarget(record, request.To)
+		if request.Rollout != 0 {
+			target, err = rolloutTarget(record, request.Rollout)
+		}
+		if err != nil {
+			return target, err
+		}
+		renewed, err := r.rotation().Renewed(ctx, record, target)
+		switch {
+		case err != nil || renewed.Content != record.Accepted.Content:
+			return renewed, err
+		case target.Content == record.Healthy.Content:
+			return target, nil
+		}
+		record.History = slices.DeleteFunc(slices.Clone(record.History), func(e swarm.Ended) bool { return e.To.Content == target.Content })
+	}
+}
+
+func rolloutTarget(record swarm.StackRecord, id uint64) (swarm.Rendered, error) {
+	for _, ended := range record.History {
+		if ended.ID == id && ended.To.Content != record.Accepted.Content {
+			return ended.To, nil
+		}
+	}
+	return swarm.Rendered{}, errors.New("that version is not retained, or differs from the current one only in " +
+		"external secrets, which a rollback does not restore; use `gitswarm secret set` for those")
+}
+
+func rollbackTarget(record swarm.StackRecord, to swarm.Revision) (swarm.Rendered, error) {
+	if to == "" && record.Healthy.Content != "" && record.Healthy.Content != record.Accepted.Content {
+		return record.Healthy, nil
+	}
+	for _, ended := range record.History {
+		wanted := ended.To.Revision == to || to == "" && ended.Phase == swarm.PhaseHealthy
+		// A commit may have been rolled out again with variables that failed.
+		wanted = wanted && (ended.Phase == swarm.PhaseHealthy || !slices.ContainsFunc(record.History, func(e swarm.Ended) bool {
+			return e.Phase == swarm.PhaseHealthy && e.To.Revision == to && e.To.Variables != ended.To.Variables
+		}))
+		if wanted && ended.To.Content != "" && ended.To.Content != record.Accepted.Content {
+			return ended.To, nil
+		}
+	}
+	if to == "" {
+		return swarm.Rendered{}, fmt.Errorf("no earlier healthy revision exists; run `gitswarm stack history %s` to list revisions", record.Name)
+	}
+	return swarm.Rendered{}, fmt.Errorf("revision %s is not retained or is already running; run `gitswarm stack history %s` to list revisions", to.Short(), record.Name)
+}
