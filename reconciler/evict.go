@@ -200,7 +200,7 @@ func (st *replica) moving() bool {
 	}
 	var last *task // the replica's youngest; one that failed waits for its turn again
 	for _, t := range slices.Backward(st.tasks) {
-		besides := last != nil && t.staying() && t.Spec == last.Spec
+		besides := last != nil && t.staying() && t.Spec == last.Spec && t.Generation == last.Generation
 		switch {
 		case t.unwelcome != "", t.Excused == drained, t.Excused == unfit, t.Excused == rebalanced, besides:
 			return last != nil

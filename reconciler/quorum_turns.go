@@ -38,10 +38,12 @@ func (st *replica) takeTurn() {
 	}
 }
 
-// isDue reports whether the rollout has yet to begin a replica.
+// isDue reports whether the rollout has yet to begin a replica. One that only has to change nodes takes
+// its turn in memberWaitsToMove.
 func (s *comparison) isDue(st *replica) bool {
 	goal := st.service.goal()
-	return st.wanted() && !s.begun(st) && s.keeper(st, goal) == nil && s.lastOf(st, goal) == nil
+	upToDate := s.keeper(st, goal) != nil || s.mover(st, goal) != nil
+	return st.wanted() && !s.begun(st) && !upToDate && s.lastOf(st, goal) == nil
 }
 
 // holdsTurn reports whether a replica is between its first touch and the end of its monitor and delay.
