@@ -106,7 +106,9 @@ func (a *advancer) planHostCopies(view *store.View, stack reconciler.View) (copi
 func (a *advancer) decide(ctx context.Context, view *store.View, stack reconciler.View, now time.Time) (swarm.Decision, []swarm.KeptVolume, error) {
 	copies, err := a.planHostCopies(view, stack)
 	decision := reconciler.Advance(stack, now)
-	if len(copies) == 0 || err != nil || decision.Ended == nil || decision.Ended.Phase != swarm.PhaseHealthy {
+	ended := decision.Ended
+	deploys := ended != nil && ended.Phase == swarm.PhaseHealthy && ended.To.Content == stack.Record.Accepted.Content
+	if len(copies) == 0 || err != nil || !deploys {
 		return decision, nil, err
 	}
 	if why := a.awaitHostCopies(ctx, stack.Record.Name, copies, now); why != "" {

@@ -27,7 +27,7 @@ func (s *step) progress() {
 	}
 	postponed := s.view.Handovers.Postpones && s.rollout.Touched.IsZero()
 	s.rollout.Handover.Ready = postponed // despite obstacles, which the receiver may have to clear
-	if len(s.view.Obstacles) > 0 && (s.rollout.Touched.IsZero() || s.view.Barred) {
+	if s.isObstructed() {
 		s.wait(strings.Join(s.view.Obstacles, "; "))
 		return
 	}
@@ -48,6 +48,13 @@ func (s *step) progress() {
 		return
 	}
 	s.show(cmp.Or(s.budgetWait(), waits))
+}
+
+// isObstructed reports whether the pre-flight checks hold the rollout. They are those of the accepted
+// content, so they do not apply to a restart of the revision that it was rolled back to.
+func (s *situation) isObstructed() bool {
+	toAccepted := s.rollout.To.Content == s.view.Record.Accepted.Content
+	return toAccepted && len(s.view.Obstacles) > 0 && (s.rollout.Touched.IsZero() || s.view.Barred)
 }
 
 // noteJobs remembers which jobs the rollout has completed.
