@@ -40,6 +40,16 @@ func (w wait) recordedChanges() (changes []changelog.Change) {
 	return changes
 }
 
+// changeOf returns the awaited change of a source.
+func (w wait) changeOf(source swarm.SourceID) (changelog.Change, bool) {
+	for _, change := range w.recorded {
+		if change.Source == source {
+			return change, true
+		}
+	}
+	return changelog.Change{}, false
+}
+
 // partOf returns the awaited change of a stack, and its part. The part is nil if there is none.
 func (w wait) partOf(stack swarm.StackName) (changelog.Change, *changelog.Part) {
 	for _, change := range w.recorded {
@@ -83,16 +93,18 @@ func (w wait) judgeChange(r swarm.StackRecord) (Outcome, bool) {
 	}
 	source, _ := w.source(r.Source)
 	isNewest := w.goal.Revision == "" || Matches(r.Head.Revision, w.goal.Revision)
-	if w.goal.Revision != "" && isNewest && w.awaitsRendering(r, source) { // they may be what the commit lacked
-		return current, ended
+	mayBeRepaired := w.goal.Revision != "" && isNewest && w.awaitsRendering(r, source) // by new variables
+	if mayBeRepaired && !ended {
+		return current, false
 	}
 	recorded, decided := outcomeOf(change, part)
 	explains := ended && isNewest
 	blamesCommit := change.Kind == changelog.Variables && current.Word == string(changelog.Quarantined)
+	agrees := explains && !blamesCommit && current.Code == recorded.Code
 	switch {
 	case part.State.Outcome == changelog.Succeeded:
 		return w.judgeSucceeded(r, change, part)
-	case decided && explains && !blamesCommit && current.Code == recorded.Code:
+	case decided && agrees:
 		return current, true
 	case decided:
 		return recorded, true
@@ -105,7 +117,7 @@ func (w wait) judgeChange(r swarm.StackRecord) (Outcome, bool) {
 }
 
 // awaitsRendering reports whether new variables are about to change the stack's state. Until a rename is
-// accepted, the stack has the variables of its former name, which count as pending although nobody set any.
+// accepted, the stack has the variables of its former name, which count as pending although none were set.
 func (w wait) awaitsRendering(r swarm.StackRecord, source swarm.Source) bool {
 	if !awaitsVariables(r, source) {
 		return false
@@ -118,14 +130,13 @@ func (w wait) awaitsRendering(r swarm.StackRecord, source swarm.Source) bool {
 	return slices.ContainsFunc(w.Changes.OpenChanges(r.Name), setsVariables)
 }
 
-// judgeWithoutPart answers for a named stack that the awaited commit has no part for, where the stack's
+// judgeWithoutPart evaluates a named stack that the awaited commit has no part for, where the stack's
 // current state would mislead: the commit renames it, or has a version of it that never ran.
 func (w wait) judgeWithoutPart(r swarm.StackRecord) (outcome Outcome, decided, found bool) {
-	at := slices.IndexFunc(w.recorded, func(c changelog.Change) bool { return c.Source == r.Source })
-	if at < 0 || w.goal.Stack == "" || w.goal.Revision == "" {
+	awaited, recorded := w.changeOf(r.Source)
+	if !recorded || w.goal.Stack == "" || w.goal.Revision == "" {
 		return Outcome{}, false, false
 	}
-	awaited := w.recorded[at]
 	for _, other := range w.Stacks {
 		if part := awaited.Part(other.Name); part != nil && other.Transfer != nil && other.Transfer.From == r.Name {
 			outcome, decided = outcomeOf(awaited, part)
@@ -155,20 +166,7 @@ func (w wait) needsOperator(r swarm.StackRecord, source swarm.Source, part *chan
 	return part.State.Outcome == changelog.Pending && (source.Suspended != "" || detached(r, source) || w.cannotHaveVolume(r))
 }
 
-// judgeSucceeded checks that what a part deployed, or its successor, is still serving.
-func (w wait) judgeSucceeded(r swarm.StackRecord, change changelog.Change, part *changelog.Part) (Outcome, bool) {
-	switch {
-	case part.Removes:
-		return outcomeOf(change, part)
-	case Matches(r.Head.Revision, w.goal.Revision), w.goal.Revision == "" && r.IsStopped():
-		return w.judgeCurrent(r)
-	case w.goal.Revision == "":
-		return w.judgeServices(r)
-	}
-	return w.endedOutcome(r, swarm.Ended{To: part.To, Phase: swarm.PhaseHealthy})
-}
-
-// outcomeOf presents a part. It returns false while the part proceeds by itself.
+// outcomeOf presents a part. It returns false while the part proceeds automatically.
 func outcomeOf(change changelog.Change, part *changelog.Part) (Outcome, bool) {
 	state := part.State
 	word := cmp.Or(string(state.Cause), string(state.Outcome))

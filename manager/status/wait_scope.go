@@ -3,7 +3,9 @@ package status
 import (
 	"fmt"
 	"slices"
+	"time"
 
+	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -22,9 +24,11 @@ func (w wait) refusedCommit() (Outcome, bool) {
 		}
 		refused, reason := source.Status.Refused, source.Status.RefusedReason
 		idx := slices.IndexFunc(refused, func(r swarm.Revision) bool { return Matches(r, goal.Revision) })
-		switch {
+		switch change, _ := w.changeOf(source.ID); {
 		case reason != "" && (goal.Revision == "" || idx >= 0 && idx == len(refused)-1):
 			return Outcome{CodeRefused, "refused", reason + " → fix it, check it with `gitswarm validate` and push again"}, true
+		case change.Refusal != "":
+			return Outcome{CodeRefused, "refused", change.Revision.Short() + " was refused: " + change.Refusal}, true
 		case idx >= 0:
 			return Outcome{CodeRefused, "refused", fmt.Sprintf("%s was refused → run `gitswarm events` for the reason", refused[idx].Short())}, true
 		}
@@ -48,6 +52,10 @@ func (w wait) unrelated() func(swarm.StackRecord) bool {
 		read[source.ID] = Matches(source.Status.Head, revision)
 	}
 	for _, r := range w.Stacks {
+		if change, recorded := w.changeOf(r.Source); recorded {
+			changed[r.Name] = predatesRecord(r, change)
+			continue
+		}
 		past := slices.ContainsFunc(r.History, func(e swarm.Ended) bool { return Matches(e.To.Revision, revision) })
 		if past || w.seen.stacks[r.Name] || Matches(r.Head.Revision, revision) || Matches(r.Rollout.To.Revision, revision) {
 			changed[r.Name], read[r.Source] = true, true
@@ -60,4 +68,15 @@ func (w wait) unrelated() func(swarm.StackRecord) bool {
 		}
 	}
 	return func(r swarm.StackRecord) bool { return read[r.Source] && !changed[r.Name] }
+}
+
+// predatesRecord reports whether a commit had reached a stack before it was recorded. The record of a commit
+// from before an upgrade has only the stacks that were still waiting.
+func predatesRecord(r swarm.StackRecord, commit changelog.Change) bool {
+	earlier := func(to swarm.Rendered, at time.Time) bool {
+		return to.Revision == commit.Revision && at.Before(commit.Began)
+	}
+	blocked := r.Problem != nil && earlier(r.Head, r.Problem.Since)
+	ended := slices.ContainsFunc(r.History, func(e swarm.Ended) bool { return earlier(e.To, e.Began) })
+	return blocked || ended || earlier(r.Rollout.To, r.Rollout.Began)
 }

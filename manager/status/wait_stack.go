@@ -10,7 +10,7 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// judgeCurrent answers by the stack's current state.
+// judgeCurrent evaluates the stack's current state.
 func (w wait) judgeCurrent(r swarm.StackRecord) (outcome Outcome, ok bool) {
 	source, _ := w.source(r.Source)
 	if w.goal.Revision != "" {
