@@ -87,16 +87,13 @@ var (
 	onMachine = make(testSlots, cores)           // a daemon on this machine
 )
 
-// take waits until it is the test's turn; what the testing package says that the
-// test took includes that.
+// take waits for a free slot. test/report subtracts the wait from the test's duration.
 func (l testSlots) take(t *testing.T) {
 	t.Parallel()
-	l <- struct{}{}
 	began := time.Now()
-	t.Cleanup(func() {
-		t.Logf("took %s", time.Since(began).Round(10*time.Millisecond))
-		<-l
-	})
+	l <- struct{}{}
+	t.Attr("queued", time.Since(began).String())
+	t.Cleanup(func() { <-l })
 }
 
 // releaseWhile lets another test have the slot for as long as one waits.

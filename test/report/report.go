@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 )
@@ -17,13 +18,15 @@ const module = "github.com/gitswarm/gitswarm/"
 // An event is a line of `go test -json`; see `go doc test2json`.
 type event struct {
 	Action, Package, Test, Output string
+	Key, Value                    string // of an attribute
 	Elapsed                       float64
 }
 
 // packageRun is what is known about a package whose tests are running.
 type packageRun struct {
-	output map[string][]string // of tests that have not ended; the key "" holds the package's own
-	order  []string            // tests, as they started
+	output map[string][]string      // of tests that have not ended; the key "" holds the package's own
+	order  []string                 // tests, as they started
+	queued map[string]time.Duration // how long a test waited for its turn, from its attribute "queued"
 	failed bool
 }
 
@@ -36,7 +39,7 @@ type report struct {
 
 var (
 	// framing matches the lines that go test prints only in verbose mode.
-	framing = regexp.MustCompile(`^(=== (RUN|PAUSE|CONT|NAME) |\s*--- (PASS|SKIP): |PASS\n)`)
+	framing = regexp.MustCompile(`^(=== (RUN|PAUSE|CONT|NAME|ATTR) |\s*--- (PASS|SKIP): |PASS\n)`)
 	logLine = regexp.MustCompile(`^\s+\w+\.go:\d+: (.*)`)
 )
 
@@ -57,12 +60,16 @@ func (r *report) add(line []byte) {
 	e.Package = strings.TrimPrefix(e.Package, module)
 	p := r.packages[e.Package]
 	if p == nil {
-		p = &packageRun{output: map[string][]string{}}
+		p = &packageRun{output: map[string][]string{}, queued: map[string]time.Duration{}}
 		r.packages[e.Package] = p
 	}
 	switch e.Action {
 	case "run":
 		p.order, p.output[e.Test] = append(p.order, e.Test), nil
+	case "attr":
+		if wait, err := time.ParseDuration(e.Value); err == nil && e.Key == "queued" {
+			p.queued[e.Test] = wait
+		}
 	case "output":
 		if !framing.MatchString(e.Output) {
 			p.output[e.Test] = append(p.output[e.Test], e.Output)
@@ -79,7 +86,7 @@ func (r *report) add(line []byte) {
 func (r *report) endTest(p *packageRun, e event) {
 	output := p.output[e.Test]
 	delete(p.output, e.Test)
-	res := result{Outcome: e.Action, Package: e.Package, Test: e.Test, Seconds: e.Elapsed}
+	res := result{Outcome: e.Action, Package: e.Package, Test: e.Test, Seconds: e.Elapsed - p.queued[e.Test].Seconds()}
 	switch e.Action {
 	case failed:
 		p.failed, res.Messages = true, firstMessages(output)
