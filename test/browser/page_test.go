@@ -171,20 +171,32 @@ func (v *visitor) login(role string) {
 	v.wait(stepTimeout, `document.querySelector("#main h1") !== null`)
 }
 
-// checkAccessibility runs axe-core on the current page in light mode, in dark mode and at phone
-// width. It also checks that the page does not overflow horizontally.
-func (v *visitor) checkAccessibility(page string) {
+// loadAxe adds axe-core to the current document, unless it is already there.
+func (v *visitor) loadAxe() {
 	v.Helper()
+	if loaded, err := chromedp.Run(v.ctx, chromedp.Evaluate[bool](`"axe" in window`)); err == nil && loaded {
+		return
+	}
 	axe, err := os.ReadFile(os.Getenv("AXE"))
 	if err != nil {
 		v.Fatalf("read axe-core: %v; run `make test-page` to download it", err)
 	}
+	if _, err := chromedp.Run(v.ctx, chromedp.Evaluate[bool](string(axe)+";\ntrue")); err != nil {
+		v.Fatal(err)
+	}
+}
+
+// checkAccessibility runs axe-core on the current page in light mode, in dark mode and at phone
+// width. It also checks that the page does not overflow horizontally.
+func (v *visitor) checkAccessibility(page string) {
+	v.Helper()
+	v.loadAxe()
 	for _, screen := range []struct {
 		width int64
 		dark  bool
 	}{{1440, false}, {1440, true}, {360, false}} {
 		v.do(setViewport(screen.width, 900, screen.dark))
-		found, err := chromedp.Run(v.ctx, chromedp.Evaluate[[]string](string(axe)+`;
+		found, err := chromedp.Run(v.ctx, chromedp.Evaluate[[]string](`
 			axe.run().then((result) => result.violations.map((each) =>
 				each.impact + " " + each.id + ": " + each.help + " " + each.nodes.slice(0, 3).map((node) => node.html.slice(0, 200) + " " + (node.any[0]?.message ?? "")).join(" | ")))`,
 			chromedp.EvalAwaitPromise))
