@@ -116,7 +116,9 @@ verify: ## format, tidy and regenerate; fails if that changes anything
 	go test -vet=off ./gitsync/compose ./gitsync/compose/routes ./manager/api ./manager/claims ./manager/status ./policy ./internal/schema ./cmd/gitswarm -run TestTheManual -update
 	git diff --exit-code
 
+# The run is bound by CPU time. The compiler, the linter and the tests need less if they collect garbage less often.
 .PHONY: ci
+ci: export GOGC = 400
 ci: check-host ## what every change must pass (needs root; GROUP=static|unit|e2e|model, FAILED=1)
 	@$(if $(filter static,$(GROUP)),,$(MAKE) --no-print-directory setup-ci)
 	@GITSWARM_LAB_BIN='$(CURDIR)/bin/lab' $(STAGES) $(CI_$(GROUP)) || $(RERUN)
