@@ -300,18 +300,23 @@ func sameInputs(tree *gitsync.Tree, f gitsync.Found, record swarm.StackRecord) b
 // the pending plan, or that failed, stays that way.
 func (c *candidate) planUntouched(tree *gitsync.Tree, current, pending bool) {
 	record := c.record
-	if blocked := record.Problem != nil && (pending || record.Problem.Kind == swarm.ProblemQuarantine); blocked && c.stack != nil && sameInputs(tree, c.found, record) {
+	quarantined := record.Problem != nil && record.Problem.Kind == swarm.ProblemQuarantine
+	awaitsPlan := record.Problem != nil && pending
+	if blocked := quarantined || awaitsPlan; blocked && c.stack != nil && sameInputs(tree, c.found, record) {
 		c.touch, c.problem, c.approved = touchNo, new(*record.Problem), true
 		return
 	}
-	if (record.Problem == nil || record.Held() || record.AwaitsBuild()) && sameInputs(tree, c.found, record) {
+	admitted := record.Problem == nil || record.Held() || record.AwaitsBuild()
+	if admitted && sameInputs(tree, c.found, record) {
 		c.touch, c.approved = touchNo, true // it got its approvals when these files were admitted
 	}
 	if c.before == nil || !untouched(tree, c.found, record) {
 		return
 	}
 	c.touch = touchNo
-	if reread := record.Reread; current && reread != nil && reread.Plan != "" && c.problem == nil {
+	reread := record.Reread
+	upgradeNeedsApproval := reread != nil && reread.Plan != ""
+	if current && upgradeNeedsApproval && c.problem == nil {
 		c.problem = &swarm.Problem{Kind: swarm.ProblemApproval, Text: reread.Why, Plan: reread.Plan}
 		return
 	}

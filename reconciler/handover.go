@@ -54,7 +54,7 @@ func (s *step) holdForPeer() string {
 	return s.view.Handovers.Why
 }
 
-// awaitsReceiver says which service of the stack must prove itself before sv is updated, or "". It does
+// awaitsReceiver reports which service of the stack must be healthy before sv is updated, or "". It does
 // not wait for a receiver that may in turn be waiting for a giver, or for room.
 func (s *judgement) awaitsReceiver(sv *service) string {
 	receivers := s.view.Handovers.Receivers

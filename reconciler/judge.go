@@ -21,7 +21,9 @@ type failure struct {
 // a task that was restarted after a failed rollout, because its spec is still unproven.
 func (s *situation) isNew(sv *service, t *task) bool {
 	r := s.rollout
-	if r.Phase.Ended() || sv.want == nil || t.Rollout == 0 && (sv.back || sv.ends) {
+	restarted := t.Rollout == 0
+	adoptsRestarts := !sv.back && !sv.ends
+	if r.Phase.Ended() || sv.want == nil || restarted && !adoptsRestarts {
 		return false
 	}
 	if t.Spec != sv.want.Spec || t.Generation != sv.generation {
@@ -35,7 +37,8 @@ func (s *situation) isNew(sv *service, t *task) bool {
 		return !served && t.Desired <= swarm.DesiredRun && !endedBefore(t, r.Turned)
 	}
 	takenOver := sv.changed() && t.Desired <= swarm.DesiredRun && !endedBefore(t, r.Began)
-	return t.Rollout != 0 && t.Rollout == r.ID || takenOver
+	created := !restarted && t.Rollout == r.ID
+	return created || takenOver
 }
 
 // failed reports whether the task's end is a failure of the rollout's content.

@@ -13,10 +13,10 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// A service's endpoint says which claims it serves, and its stack's content says which it wants. A claim that
-// one service no longer wants and another does stays with the giver until the receiver has proven itself. The
+// A service's endpoint lists the claims that it serves, and its stack's content those that it wants. A claim that
+// one service no longer wants and another does stays with the giver until the receiver is healthy. The
 // receiver's decision then changes both endpoints in one Raft log entry. This file finds such moves,
-// handover_wait.go says what a rollout waits for, and handover_endpoints.go carries them out.
+// handover_wait.go determines what a rollout waits for, and handover_endpoints.go carries them out.
 
 // A move pairs a claim that is served with a competing one that another service wants.
 type move struct{ from, to claim }

@@ -130,7 +130,7 @@ func except(all, others []claim) (rest []claim) {
 const handoverRoute = "handover:"
 
 // portRoute returns a route that matches nothing, but keeps the path from the proxies to a route's port open.
-// A receiver needs it before the first request arrives, and a giver until the last one is answered.
+// A receiver needs it before the first request arrives, and a giver until the last response is sent.
 func portRoute(of swarm.Route) swarm.Route {
 	return swarm.Route{Name: fmt.Sprint(handoverRoute, of.Port), Port: of.Port}
 }

@@ -15,7 +15,7 @@ import (
 // portRouteLinger is how long after its rollout a giver keeps its portRoute, at least.
 const portRouteLinger = time.Minute
 
-// A division says which service has which claim after one step of a stack.
+// A division records which service has which claim after one step of a stack.
 type division struct {
 	target    reconciler.Destination
 	endpoints map[swarm.ServiceID]swarm.Endpoint // the claims of target's services, and the other endpoints that lose some
@@ -151,7 +151,8 @@ func (h *handovers) dueAfter(decision swarm.Decision) func(move, bool) bool {
 	return func(m move, dropped bool) bool {
 		serves, outage := h.runs(m.to.service, swarm.TaskHealthy), !h.runs(m.from.service, swarm.TaskHealthy)
 		definition, _ := h.stack.Accepted.Service(m.to.service.Name())
-		able := serves || outage || definition.Replicas == 0 && !definition.Mode.PerNode()
+		scaledToZero := definition.Replicas == 0 && !definition.Mode.PerNode()
+		able := serves || outage || scaledToZero
 		converged := rollout.Phase == swarm.PhaseHealthy || rollout.Phase == swarm.PhaseRolledBack
 		switch {
 		case turnsBack: // the target is still the revision that has just failed
@@ -161,7 +162,10 @@ func (h *handovers) dueAfter(decision swarm.Decision) func(move, bool) bool {
 		case !dropped:
 			return able
 		case m.from.service.Stack() == m.to.service.Stack():
-			return serves && (outage || !rollout.Turned.IsZero()) || able && proven()[m.to.service.Name()]
+			if skipsMonitor := outage || !rollout.Turned.IsZero(); serves && skipsMonitor {
+				return true
+			}
+			return able && proven()[m.to.service.Name()]
 		case h.returns(m), rollout.Handover.Peer == "":
 			return able
 		}

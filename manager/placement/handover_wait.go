@@ -167,7 +167,7 @@ func (h *handovers) chain(name swarm.StackName) (all []swarm.StackRecord) {
 }
 
 // failed reports whether a peer cannot do its part. A withdrawn rollout counts only as long as its cause
-// does, or two stacks would keep each other failed. A fix that nobody has approved does not resume one.
+// does, or two stacks would keep each other failed. An unapproved fix does not resume one.
 func (h *handovers) failed(peer swarm.StackRecord) bool {
 	own := h.stack.Record
 	withdrawn := own.Rollout.Withdrawn && rolloutFailed(own) || WithdrawnFor(own) != ""
