@@ -151,6 +151,7 @@ func TestMoveSplitsAStackIntoASiteAndItsDatabase(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := siteBeforeMove(t, strings.Replace(withDatabase("{}"), "services:\n", "services:\n"+app, 1))
+			s.requireSite()
 			files["shop/compose.yaml"], files["db/compose.yaml"] = web("1", ""), withDatabase(wasShopVolume)
 			s.pushAndApprove(files)
 			s.databaseRunsIn("db", "db")
@@ -229,7 +230,7 @@ func (s *site) requireSite() {
 	})
 }
 
-func TestMoveOfADatabaseKeepsTheSiteOfARemovedStackUp(t *testing.T) {
+func TestMoveOfADatabaseKeepsTheSiteUp(t *testing.T) {
 	t.Parallel()
 	withApp := func(stack string) string {
 		app := serviceWith("app", "depends_on: [db], "+siteKeys)
@@ -238,7 +239,11 @@ func TestMoveOfADatabaseKeepsTheSiteOfARemovedStackUp(t *testing.T) {
 	for name, c := range map[string]struct {
 		receiver swarm.StackName
 		stalls   bool
-	}{"new stack": {"next", false}, "existing stack": {"data", false}, "failing pull": {"data", true}} {
+		giver    string
+	}{
+		"new stack": {"next", false, ""}, "existing stack": {"data", false, ""}, "failing pull": {"data", true, ""},
+		"giver stays": {"next", false, web("1", "")}, "service stays": {"data", false, web("1", serviceWith("app", ""))},
+	} {
 		t.Run(name, func(t *testing.T) {
 			file := string(c.receiver) + "/compose.yaml"
 			s := siteBeforeMove(t, withApp(withDatabase("{}")))
@@ -246,7 +251,7 @@ func TestMoveOfADatabaseKeepsTheSiteOfARemovedStackUp(t *testing.T) {
 			s.withAgentPaused(func() {
 				broken := withApp(withDatabaseKeys(wasShopVolume, "command: [a], x-gitswarm: {progress_deadline: 10s}, "))
 				broken = strings.Replace(broken, "{http:", "{progress_deadline: 10s, http:", 1)
-				s.pushAndApprove(map[string]string{"shop/compose.yaml": "", file: broken})
+				s.pushAndApprove(map[string]string{"shop/compose.yaml": c.giver, file: broken})
 				if s.crashes(swarm.NewServiceID(c.receiver, "db")); c.stalls {
 					s.unpullable = s.crashing
 				}

@@ -165,6 +165,9 @@ func (a *advancer) advance(ctx context.Context, view *store.View, name swarm.Sta
 	if stack.Handovers, err = a.placer.Handovers(view, stack); err != nil { // domains, aliases and ports that move
 		return time.Time{}, fmt.Errorf("advance %s: %w", name, err)
 	}
+	if stack, err = a.placer.WithLingering(view, stack); err != nil { // removed services that still serve them
+		return time.Time{}, fmt.Errorf("advance %s: %w", name, err)
+	}
 	backingUp := a.awaitBackups(ctx, view, &stack, now) // before an image update
 
 	decision, seeded, err := a.decide(ctx, view, stack, now) // reconciler.Advance

@@ -118,7 +118,13 @@ func (h *handovers) served(r swarm.StackRecord) (all []claim) {
 	for _, e := range h.view.EndpointsOf(r.Name) {
 		all = append(all, claimsOf(e.Service, e.Routes, e.Ports)...)
 	}
-	for _, c := range h.wanted(r.Name, h.content(r.Healthy)) {
+	healthy := h.content(r.Healthy)
+	defined := h.wanted(r.Name, healthy)
+	if r.Joint.MayReturn() { // removed services may linger
+		stays := func(c claim) bool { _, found := healthy.Service(c.service.Name()); return found }
+		defined = append(defined, slices.DeleteFunc(h.wanted(r.Name, h.content(r.Joint.From)), stays)...)
+	}
+	for _, c := range defined {
 		if !c.isAlias() {
 			continue
 		}
@@ -161,7 +167,9 @@ func (h *handovers) incoming(added ...claim) (all []move) {
 		}
 		for _, name := range slices.Sorted(slices.Values(h.placer.occupancy.stacksOn([]swarm.NetworkID{c.alias.Network}))) {
 			_, planned := h.stack.Planned[name]
-			if other := h.record(name); planned || other.Removing || other.Head.Content != other.Healthy.Content {
+			other := h.record(name)
+			changes := other.Removing || other.Head.Content != other.Healthy.Content || other.Joint.MayReturn()
+			if planned || changes {
 				all = append(all, h.moves(h.served(other), c)...)
 			}
 		}

@@ -9,8 +9,7 @@ import (
 )
 
 // A removed stack whose receiver needs only its data stops the services that write it. The others keep
-// serving until their claims have moved. A stack that stays cannot do so, because the automatic rollback of
-// its unfinished rollout would restart the writers.
+// serving until their claims have moved. For a stack that stays, see handover_linger.go.
 
 // displacedBy returns the services of a giver that write data which a receiver must write alone.
 func displacedBy(receiver, giver *swarm.Stack) (names []string) {

@@ -215,7 +215,8 @@ func (h *handovers) goesFirst(receiver swarm.StackRecord, next *swarm.Stack, sto
 		return false
 	}
 	blocks := func(r swarm.StackRecord) bool {
-		return h.isDisplacedBy(r, next, stopped) || h.holdsRoomOf(r, next, stopped)
+		displaced := !r.Removing && needsResourcesOf(h.content(r.Accepted), h.stack.Healthy, next, stopped...)
+		return displaced || h.holdsRoomOf(r, next, stopped)
 	}
 	return blocks(receiver) || len(h.placer.MissingExternals(h.view, content)) > 0 && slices.ContainsFunc(h.changingPeers(), blocks)
 }
@@ -254,31 +255,33 @@ func (h *handovers) holdsRoomOf(waiting swarm.StackRecord, next *swarm.Stack, st
 			anyway.Add(h.view, other.Name, h.content(other.Healthy), h.next(other))
 		}
 	}
-	_, placements := h.placer.tryPlan(h.view, stack, reconciler.DiffContent(stack), anyway.stopped...)
-	return slices.ContainsFunc(placements, hasNoNode) && len(h.placer.LastingObstacles(h.view, stack, &all)) == 0
+	return h.placer.lacksCapacity(h.view, stack, anyway.stopped...) && len(h.placer.LastingObstacles(h.view, stack, &all)) == 0
 }
 
-// isDisplacedBy reports whether a stack needs data, a port, an address or a subnet that this one gives up.
-func (h *handovers) isDisplacedBy(receiver swarm.StackRecord, next *swarm.Stack, stopped []string) bool {
-	name, content := h.stack.Record.Name, h.content(receiver.Accepted)
-	if content == nil || receiver.Removing {
+// lacksCapacity reports whether a replica of the accepted revision fits on no node, even without the given tasks.
+func (p *Placer) lacksCapacity(view *store.View, stack reconciler.View, gone ...swarm.TaskID) bool {
+	_, placements := p.tryPlan(view, stack, reconciler.DiffContent(stack), gone...)
+	return slices.ContainsFunc(placements, hasNoNode)
+}
+
+// needsResourcesOf reports whether a receiver needs data, a port, an address or a subnet that a giver has
+// until it reaches its next content. The data of the stopped services counts as free.
+func needsResourcesOf(receiver, giver, next *swarm.Stack, stopped ...string) bool {
+	if receiver == nil {
 		return false
 	}
-	for _, old := range h.stack.Healthy.Services {
+	for _, old := range giver.Services {
 		if slices.Contains(stopped, swarm.DeclaredService(old.Name)) {
 			old.Task.Mounts = nil
 		}
 		kept, _ := next.Service(old.Name)
-		for _, service := range content.Services {
-			if displaces(receiver.Name, service, name, old) && !displaces(receiver.Name, service, name, kept) {
+		for _, service := range receiver.Services {
+			if displaces(receiver.Name, service, giver.Name, old) && !displaces(receiver.Name, service, giver.Name, kept) {
 				return true
 			}
 		}
 	}
-	return slices.ContainsFunc(content.Networks, func(n swarm.Network) bool {
-		sameSubnet := func(old swarm.Network) bool { return old.Subnet == n.Subnet }
-		return n.Subnet != "" && slices.ContainsFunc(h.stack.Healthy.Networks, sameSubnet)
-	})
+	return anyPair(receiver.Networks, giver.Networks, func(a, b swarm.Network) bool { return a.Subnet != "" && a.Subnet == b.Subnet })
 }
 
 // displaces reports whether a service needs the data, a host-mode port or a fixed address of an old one.
