@@ -245,3 +245,33 @@ func TestPlanShowsAHandover(t *testing.T) {
 		t.Errorf("problem %+v, waits %q; want only %q", plan.Problem, plan.Waits, want)
 	}
 }
+
+func TestASiteLeavesAStackThatKeepsFailing(t *testing.T) {
+	t.Parallel()
+	for name, wasHealthy := range map[string]bool{"rolled back": true, "never healthy": false} {
+		t.Run(name, func(t *testing.T) {
+			s := siteBeforeMove(t, web("1", ""))
+			broken := serviceWith("bad", "command: [a], volumes: [new:/new], ") + "volumes: {new: {}}\n"
+			pushBroken := func(files map[string]string) {
+				s.withAgentPaused(func() {
+					s.pushAndApprove(files)
+					s.crashes("old/bad")
+				})
+				s.headExitsWith(status.CodeFailed)
+			}
+			site := web("1", serviceWith("app", siteKeys))
+			if wasHealthy {
+				s.pushAndApprove(map[string]string{"old/compose.yaml": site})
+				s.healthy("old")
+			} else {
+				pushBroken(map[string]string{"old/compose.yaml": site + broken})
+			}
+			s.siteIsAt("old/app")
+			s.requireSite()
+			broken = strings.Replace(broken, "[a]", "[b]", 1)
+			pushBroken(map[string]string{"old/compose.yaml": web("1", serviceWith("app", "")+broken), "next/compose.yaml": site})
+			s.healthy("next")
+			s.siteIsAt("next/app")
+		})
+	}
+}

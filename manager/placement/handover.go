@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose/routes/overlap"
+	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/manager/claims"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/reconciler"
@@ -204,7 +205,27 @@ func (h *handovers) gives(m move, content *swarm.Stack) bool {
 }
 
 // offered reports whether another stack is about to give a claim up.
-func (h *handovers) offered(m move) bool { return h.gives(m, h.next(h.record(m.from.service.Stack()))) }
+func (h *handovers) offered(m move) bool {
+	giver := h.record(m.from.service.Stack())
+	return h.gives(m, h.next(giver)) || h.failedAlone(giver) && h.gives(m, h.content(giver.Head))
+}
+
+// failedAlone reports whether a giver's newest commit has failed to roll out, and takes no claim in exchange.
+// Its receivers proceed without it, or a domain could never leave a broken stack.
+func (h *handovers) failedAlone(giver swarm.StackRecord) bool {
+	failed := rolloutFailed(giver) && !giver.Rollout.Withdrawn
+	if giver.Problem != nil {
+		failed = giver.Problem.Kind == swarm.ProblemQuarantine && WithdrawnFor(giver) == ""
+	}
+	_, planned := h.stack.Planned[giver.Name]
+	heldByOperator := giver.Frozen() || changelog.HeadRolledBackManually(giver)
+	if !failed || planned || heldByOperator || giver.Head.Content == "" {
+		return false
+	}
+	added := except(h.wanted(giver.Name, h.content(giver.Head)), h.served(giver))
+	takes := func(m move) bool { return m.from.service.Stack() != giver.Name }
+	return !slices.ContainsFunc(h.moves(slices.Concat(h.others(), h.served(h.stack.Record)), added...), takes)
+}
 
 // returns reports whether this stack takes a claim back from a rollout that got it and then failed.
 func (h *handovers) returns(m move) bool {

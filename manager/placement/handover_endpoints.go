@@ -170,7 +170,9 @@ func (h *handovers) dueAfter(decision swarm.Decision) func(move, bool) bool {
 			return able
 		}
 		peers := append(h.chain(m.from.service.Stack()), h.chain(rollout.Handover.Peer)...)
-		awaited := func(peer swarm.StackRecord) bool { return mayStillFail(peer) && !h.goesFirst(peer, h.stack.Accepted) }
+		awaited := func(peer swarm.StackRecord) bool {
+			return mayStillFail(peer) && !h.failedAlone(peer) && !h.goesFirst(peer, h.stack.Accepted)
+		}
 		return able && rollout.Handover.Ready && !slices.ContainsFunc(peers, awaited)
 	}
 }

@@ -132,6 +132,9 @@ func (h *handovers) awaitedGivers(added []claim) (waits []swarm.Handover) {
 		giver := h.record(m.from.service.Stack())
 		switch {
 		case h.returns(m):
+		case h.offered(m) && h.failedAlone(giver) && len(h.stack.Obstacles) == 0:
+			why := fmt.Sprintf("%s still serves %s until %s is healthy", m.from.service, m.from, m.to.service)
+			waits = append(waits, swarm.Handover{Peer: giver.Name, Why: why})
 		case h.offered(m):
 			waits = append(waits, h.waitFor(giver, m))
 		case !h.exclusive(m):
