@@ -88,6 +88,7 @@ func TestMoveThatStopsTheGiverFirstReturnsOrCompletes(t *testing.T) {
 	withApp := func(stack string) string {
 		return strings.Replace(stack, "services:\n", "services:\n"+serviceWith("app", siteKeys), 1)
 	}
+	hostPort := strings.Replace(siteKeys, "ports: [", "ports: [{target: 81, published: 81, mode: host}, ", 1)
 	plain, database := web("1", ""), withDatabaseKeys(wasShopVolume, changed)
 	both, moved := withDatabaseKeys("{}", siteKeys), withDatabaseKeys(wasShopVolume, siteKeys+changed)
 	for name, c := range map[string]struct {
@@ -96,6 +97,16 @@ func TestMoveThatStopsTheGiverFirstReturnsOrCompletes(t *testing.T) {
 	}{
 		"capacity": {
 			stacks{"shop": large("old", siteKeys)}, stacks{"shop": plain, "next": large("app", siteKeys+changed)},
+			"shop/old", "next/app", "next/app",
+		},
+		"capacity of a service that stays": {
+			stacks{"shop": large("old", siteKeys)},
+			stacks{"shop": strings.Replace(large("old", ""), "{resources", "{replicas: 0, resources", 1), "next": large("app", siteKeys+changed)},
+			"shop/old", "next/app", "next/app",
+		},
+		"host port of a service that stays": {
+			stacks{"shop": web("1", serviceWith("old", hostPort))},
+			stacks{"shop": web("1", serviceWith("old", "")), "next": web("1", serviceWith("app", hostPort+changed))},
 			"shop/old", "next/app", "next/app",
 		},
 		"new stack":      {stacks{"shop": both}, stacks{"shop": plain, "next": moved}, "shop/db", "next/db", "next/db"},
@@ -120,6 +131,9 @@ func TestMoveThatStopsTheGiverFirstReturnsOrCompletes(t *testing.T) {
 			s := siteBeforeMove(t, c.before["shop"])
 			s.pushAndSync(files(c.before, changed))
 			s.healthy("data")
+			if c.to == c.failing {
+				s.wantPlannedStopFirst(files(c.after, changed), c.from)
+			}
 			hasDatabase := len(liveDatabases(s.config.Store.View())) > 0
 			s.withAgentPaused(func() {
 				s.pushAndApprove(files(c.after, changed))
@@ -136,6 +150,22 @@ func TestMoveThatStopsTheGiverFirstReturnsOrCompletes(t *testing.T) {
 			s.siteIsAt(c.to)
 			s.moveIsOver()
 		})
+	}
+}
+
+func (s *site) wantPlannedStopFirst(files map[string]string, giver swarm.ServiceID) {
+	s.Helper()
+	s.git(s.repo, "checkout", "-qb", "move")
+	s.push(files)
+	s.git(s.repo, "checkout", "-q", "-")
+	result, err := s.manager.Plan(s.Context(), control.PlanRequest{Ref: "move"})
+	must(s.T, err)
+	var waits []string
+	for _, plan := range result.Stacks {
+		waits = append(waits, plan.Waits...)
+	}
+	if !strings.Contains(strings.Join(waits, "\n"), "site1.test from "+string(giver)+", which must stop first") {
+		s.Errorf("the plan announces no downtime: %q", waits)
 	}
 }
 
@@ -211,6 +241,9 @@ func TestMoveOfAHostPortIsPlanned(t *testing.T) {
 		{"shop/compose.yaml": web("1", "")}, {"data/compose.yaml": strings.Replace(publisher, "host", "ingress", 1)},
 	} {
 		data, shop := plan(files)
+		if !slices.Contains(data.Waits, "app takes over port 81/tcp from shop/app, which must stop first: requests fail until app is healthy") {
+			t.Errorf("the plan announces no downtime: %q", data.Waits)
+		}
 		if data.Problem != nil || !slices.Equal(shop.Waits, []string{"waits until stack data is ready to deploy"}) {
 			t.Errorf("problem %+v, waits %q", data.Problem, shop.Waits)
 		}

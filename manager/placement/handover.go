@@ -2,7 +2,6 @@ package placement
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"sync"
 
@@ -245,19 +244,4 @@ func (h *handovers) runs(id swarm.ServiceID, state swarm.TaskState) bool {
 		}
 	}
 	return false
-}
-
-// PlanHandovers describes what a stack's accepted revision would take over from other services.
-func (p *Placer) PlanHandovers(view *store.View, stack reconciler.View) (lines []string) {
-	h := p.newHandovers(view, stack)
-	served, wanted := h.served(stack.Record), h.wanted(stack.Record.Name, stack.Accepted)
-	added := except(wanted, served)
-	offered := slices.DeleteFunc(h.incoming(added...), func(m move) bool { return !h.offered(m) })
-	for _, m := range append(h.moves(except(served, wanted), added...), offered...) {
-		if m.from.service.Stack() != stack.Accepted.Was {
-			lines = append(lines, fmt.Sprintf("%s takes over %s from %s once it is healthy", m.to.service.Name(), m.to, m.from.service))
-		}
-	}
-	slices.Sort(lines)
-	return slices.Compact(lines)
 }

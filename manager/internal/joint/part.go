@@ -18,8 +18,14 @@ type Item struct {
 
 // Given returns what a stack gives up between two revisions. Either may be nil.
 func Given(before, after *swarm.Stack) []Item {
-	removed := func(service string) bool { _, stays := after.Service(service); return !stays }
-	return append(items(before, after, guard.AbandonedWriters(before, after)), ownAddresses(before, after, removed)...)
+	mayStopFirst := func(name string) bool {
+		old, _ := before.Service(name)
+		next, stays := after.Service(name)
+		reservesLess := next.Reservations.Memory < old.Reservations.Memory || next.Reservations.NanoCPUs < old.Reservations.NanoCPUs
+		freesCapacity := reservesLess || next.Replicas < old.Replicas
+		return !stays || freesCapacity || !slices.Equal(old.Task.HostPorts, next.Task.HostPorts)
+	}
+	return append(items(before, after, guard.AbandonedWriters(before, after)), ownAddresses(before, after, mayStopFirst)...)
 }
 
 // Taken returns what a stack gains between two revisions. Either may be nil.
