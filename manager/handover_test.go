@@ -275,3 +275,23 @@ func TestASiteLeavesAStackThatKeepsFailing(t *testing.T) {
 		})
 	}
 }
+
+func TestASiteMovesBetweenSources(t *testing.T) {
+	s := siteBeforeMove(t, web("1", serviceWith("app", siteKeys)))
+	s.requireSite()
+	repo, source := s.repo+"-2", swarm.SourceID("")
+	s.git(s.repo, "init", "-q", "-b", "main", repo)
+	switchSource := func() { s.repo, s.source, repo, source = repo, source, s.repo, s.source }
+
+	switchSource()
+	s.pushAndSync(map[string]string{"next/compose.yaml": web("1", serviceWith("app", siteKeys+"command: [a], "))})
+	s.withAgentPaused(func() { s.crashes("next/app") })
+	switchSource()
+	s.pushAndApprove(map[string]string{"shop/compose.yaml": web("1", "")})
+	s.untilMoveFailed()
+	s.siteIsAt("shop/app")
+
+	switchSource()
+	s.push(map[string]string{"next/compose.yaml": web("1", serviceWith("app", siteKeys))})
+	s.untilServedBy("next/app")
+}

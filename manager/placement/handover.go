@@ -85,13 +85,36 @@ func isQuarantined(r swarm.StackRecord, revision swarm.Rendered) bool {
 	return slices.ContainsFunc(r.Quarantine, func(q swarm.Quarantined) bool { return q.Content == revision.Content })
 }
 
-// isPeer reports whether claims can move between this stack and another. Neither a preview nor a stack of
-// another repository may hold up a deployment.
+// isPeer reports whether one commit can change this stack and another. A preview may not hold up a deployment.
 func (h *handovers) isPeer(other *swarm.StackRecord) bool {
 	own := &h.stack.Record
 	_, planned := h.stack.Planned[other.Name]
 	related := planned || other.Source == own.Source && other.Preview == nil && own.Preview == nil
-	return related && other.Name != own.Name && h.placer.content != nil && h.placer.store.Speaks(swarm.ChangeLevel)
+	return related && other.Name != own.Name && h.crossesStacks()
+}
+
+// isForeignPeer reports whether claims can move to or from a stack of another source. Only exclusive claims do,
+// so that such a stack holds up nothing but the release of a domain or port that it waits for.
+func (h *handovers) isForeignPeer(other *swarm.StackRecord) bool {
+	own := &h.stack.Record
+	return other.Source != own.Source && followsSource(own) && followsSource(other) && h.crossesStacks()
+}
+
+func (h *handovers) isAnyPeer(other *swarm.StackRecord) bool {
+	return h.isPeer(other) || h.isForeignPeer(other)
+}
+
+func followsSource(r *swarm.StackRecord) bool {
+	return r.Source != "" && r.Preview == nil && !r.Frozen()
+}
+
+func (h *handovers) crossesStacks() bool {
+	return h.placer.content != nil && h.placer.store.Speaks(swarm.ChangeLevel)
+}
+
+// canMove reports whether a claim can move between this stack and another.
+func (h *handovers) canMove(m move, other *swarm.StackRecord) bool {
+	return h.isPeer(other) || h.isForeignPeer(other) && h.exclusive(m)
 }
 
 // wanted returns the claims in a stack's content, which may be nil.
@@ -174,7 +197,7 @@ func (h *handovers) incoming(added ...claim) (all []move) {
 			}
 		}
 	}
-	return slices.DeleteFunc(all, func(m move) bool { return !h.isPeer(new(h.record(m.from.service.Stack()))) })
+	return slices.DeleteFunc(all, func(m move) bool { return !h.canMove(m, new(h.record(m.from.service.Stack()))) })
 }
 
 // outgoing returns what peers want of the claims that this stack drops, also in commits that wait or failed.
@@ -184,11 +207,12 @@ func (h *handovers) outgoing(dropped ...claim) (all []move) {
 	}
 	for other := range h.view.EachStack() {
 		atRest := other.Head.Content == other.Healthy.Content && other.Accepted.Content == other.Healthy.Content
-		if atRest || other.Removing || !h.isPeer(other) {
+		if atRest || other.Removing || !h.isAnyPeer(other) {
 			continue
 		}
 		wanted := append(h.wanted(other.Name, h.content(other.Head)), h.wanted(other.Name, h.content(other.Accepted))...)
-		all = append(all, h.moves(dropped, except(wanted, h.served(*other))...)...)
+		moves := h.moves(dropped, except(wanted, h.served(*other))...)
+		all = append(all, slices.DeleteFunc(moves, func(m move) bool { return !h.canMove(m, other) })...)
 	}
 	return all
 }

@@ -38,7 +38,7 @@ func (h *handovers) obstacles() (found []string) {
 func (h *handovers) rival(c claim) swarm.ServiceID {
 	names := slices.Sorted(maps.Keys(h.stack.Planned))
 	for other := range h.view.EachStack() {
-		if other.Accepted.Content != other.Healthy.Content && !rolloutFailed(*other) && h.isPeer(other) {
+		if other.Accepted.Content != other.Healthy.Content && !rolloutFailed(*other) && h.isAnyPeer(other) {
 			names = append(names, other.Name)
 		}
 	}

@@ -99,10 +99,33 @@ func (h *handovers) awaitedReceivers(dropped, wanted []claim, next *swarm.Stack)
 		if peer, found := h.unreadablePeer(); found {
 			why := fmt.Sprintf("%s still serves %s, which may be moving to stack %s, whose commit was not accepted", c.service, c, peer.Name)
 			waits = append(waits, swarm.Handover{Peer: peer.Name, Why: why, Failed: headFailed(peer)})
+		} else if source := h.laggingSource(); source != "" && !c.isAlias() {
+			why := fmt.Sprintf("%s still serves %s until source %s has fetched the same commit; run `gitswarm source sync %[3]s`",
+				c.service, c, source)
+			waits = append(waits, swarm.Handover{Peer: h.stack.Record.Name, Why: why}) // no receiver is known yet
 		}
 		break
 	}
 	return waits, displaced
+}
+
+// laggingSource returns another source of the same branch that is at a different commit, or "". The commit
+// that drops a claim from this stack may add it to one of that source.
+func (h *handovers) laggingSource() swarm.SourceID {
+	record := &h.stack.Record
+	own, watched := h.view.Source(record.Source)
+	fetches := func(s swarm.Source) bool { return s.Approved && s.Suspended == "" && s.Status.Problem == "" }
+	fromGit := watched && fetches(own) && followsSource(record) && record.Applied == nil
+	if !fromGit || !h.crossesStacks() {
+		return ""
+	}
+	for _, other := range h.view.Sources() {
+		sameBranch := other.URL == own.URL && other.Status.Head.Branch() == own.Status.Head.Branch()
+		if sameBranch && fetches(other) && other.Status.Head != own.Status.Head {
+			return other.ID
+		}
+	}
+	return ""
 }
 
 // unreadablePeer returns a stack of the same change whose claims are unknown, because it could not be rendered.
