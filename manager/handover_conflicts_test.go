@@ -1,15 +1,17 @@
 package manager
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-func TestOnlyOneOfTwoReceiversOfASiteBegins(t *testing.T) {
+func TestTheSecondReceiverOfASiteIsRefused(t *testing.T) {
 	s, receiver := handoverSite(t), frontends(frontend("web", "0s", 1))
 	files := map[string]string{
 		"shop/compose.yaml": frontends(frontend("web", "0s", 0), frontend("side", "0s", 0)),
@@ -28,8 +30,20 @@ func TestOnlyOneOfTwoReceiversOfASiteBegins(t *testing.T) {
 	s.pushMove(files)
 	s.healthy("xx")
 	s.healthy("shop")
-	s.until("yy waits without containers", func(v *store.View) bool {
-		return serverOfSite(v) == "xx/web" && s.record("yy").Rollout.Phase == swarm.PhaseWaiting && len(v.Tasks("yy")) == 0
+	s.headExitsWith(status.CodeFailed)
+	s.until("yy has failed without containers", func(v *store.View) bool {
+		return serverOfSite(v) == "xx/web" && s.record("yy").Rollout.Phase == swarm.PhaseFailed && len(v.Tasks("yy")) == 0
+	})
+	s.untilStatusReports("yy/web cannot take over site1.test, because xx/web also requests it")
+	s.pushMove(map[string]string{"xx/compose.yaml": frontends(frontend("web", "0s", 0))})
+	s.untilServedBy("yy/web")
+}
+
+func (s *site) untilStatusReports(text string) {
+	s.Helper()
+	load := func(digest swarm.Digest) (*swarm.Stack, error) { return s.manager.content(s.Context(), digest) }
+	s.until("status reports "+text, func(v *store.View) bool {
+		return strings.Contains(fmt.Sprint(status.New(status.Read(v, v.Now(), load)).Problems), text)
 	})
 }
 

@@ -19,8 +19,7 @@ func (h *handovers) obstacles() (found []string) {
 		case !h.exclusive(m), h.returns(m):
 		case h.offered(m):
 			if rival := h.rival(m.to); rival != "" {
-				found = append(found, fmt.Sprintf("%s cannot take over %s from %s, because %s does; remove it from one of them",
-					m.to.service.Name(), m.to, m.from.service, rival))
+				found = append(found, refusal(m.to, rival).Why)
 			}
 		case (asks || giver.Held() || giver.AwaitsBuild()) && h.gives(m, h.content(giver.Head)):
 			state := "is not deployed yet"
@@ -32,6 +31,28 @@ func (h *handovers) obstacles() (found []string) {
 		}
 	}
 	return slices.Compact(found)
+}
+
+// refusal fails the rollout of a second receiver before it starts anything. Its content is not quarantined,
+// because the fix may be a commit to the rival.
+func refusal(c claim, rival swarm.ServiceID) swarm.Handover {
+	why := fmt.Sprintf("%s cannot take over %s, because %s also requests it; remove it from one of them", c.service, c, rival)
+	return swarm.Handover{Peer: rival.Stack(), Why: why, Failed: true}
+}
+
+// lostTo returns the service that gets or has got a claim for which this stack competed, or "".
+func (h *handovers) lostTo(m move) swarm.ServiceID {
+	own := h.stack.Record
+	refused := own.Rollout.Withdrawn && own.Rollout.Touched.IsZero() && rolloutFailed(own)
+	holder := h.record(m.from.service.Stack())
+	switch {
+	case !h.exclusive(m):
+	case h.offered(m):
+		return h.rival(m.to)
+	case refused && own.Rollout.Handover.Peer == holder.Name && !h.gives(m, h.content(holder.Head)):
+		return m.from.service
+	}
+	return ""
 }
 
 // rival returns a service of another stack that gets a claim instead of the one that wants it, or "".
@@ -59,7 +80,9 @@ func (h *handovers) rival(c claim) swarm.ServiceID {
 
 // precedes orders competing receivers: one whose rollout has begun comes first, and otherwise the name decides.
 func (h *handovers) precedes(a, b swarm.StackName) bool {
-	begun := func(r swarm.StackRecord) bool { return !RolloutPending(r) && !r.Rollout.Phase.Ended() }
+	begun := func(r swarm.StackRecord) bool {
+		return !RolloutPending(r) && !r.Rollout.Phase.Ended() && !r.Rollout.Withdrawn
+	}
 	if first := begun(h.record(a)); first != begun(h.record(b)) {
 		return first
 	}

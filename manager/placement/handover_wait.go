@@ -153,8 +153,10 @@ func (h *handovers) awaitedGivers(added []claim) (waits []swarm.Handover) {
 	own := h.stack.Record
 	for _, m := range h.incoming(except(added, h.wanted(own.Name, h.stack.Healthy))...) {
 		giver := h.record(m.from.service.Stack())
-		switch {
+		switch rival := h.lostTo(m); {
 		case h.returns(m):
+		case rival != "":
+			waits = append(waits, refusal(m.to, rival))
 		case h.offered(m) && h.failedAlone(giver) && len(h.stack.Obstacles) == 0:
 			why := fmt.Sprintf("%s still serves %s until %s is healthy", m.from.service, m.from, m.to.service)
 			waits = append(waits, swarm.Handover{Peer: giver.Name, Why: why})
