@@ -56,3 +56,13 @@ func TestAReceiverOfASitePointsToTheApprovalOfItsGiver(t *testing.T) {
 	s.approve(pendingPlan(s.record("shop")))
 	s.untilServedBy("next/web")
 }
+
+func TestARemovedGiverNamesTheCanaryThatItWaitsFor(t *testing.T) {
+	s := siteBeforeMove(t, withDatabase("{}"))
+	const canary = "x-gitswarm: {canary: {weight: 10, duration: 1h}, http: {host: site1.test, port: 80}}, "
+	s.pushAndSync(map[string]string{"data/compose.yaml": web("1", serviceWith("app", canary))})
+	s.healthy("data")
+	receiver := strings.Replace(withDatabase(wasShopVolume), "services:\n", "services:\n"+serviceWith("app", canary+"command: [a], "), 1)
+	s.pushAndApprove(map[string]string{"shop/compose.yaml": "", "data/compose.yaml": receiver})
+	s.untilStatusReports("being removed: kept for a rollback until the canary of stack data is promoted")
+}

@@ -1,7 +1,9 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -34,6 +36,8 @@ func (s Snapshot) handoverProblem(r swarm.StackRecord, stack Stack) (Problem, bo
 	handover := r.Rollout.Handover
 	problem := Problem{Code: codeCommitWaiting, Command: "gitswarm status " + string(handover.Peer)}
 	switch {
+	case handover.Peer == "" && r.Leaves() && r.Joint.MayReturn():
+		return s.awaitedReceiverProblem(r)
 	case handover.Peer == "":
 	case r.Removing:
 		if problem.Text = "not removed yet: " + handover.Why; handover.Failed {
@@ -45,4 +49,24 @@ func (s Snapshot) handoverProblem(r swarm.StackRecord, stack Stack) (Problem, bo
 		problem.Since, problem.Text = r.Rollout.Began, rolloutWaitProblem(r).Text
 	}
 	return problem, problem.Text != ""
+}
+
+// awaitedReceiverProblem explains why a removed stack is still listed: it returns if its receiver fails.
+func (s Snapshot) awaitedReceiverProblem(giver swarm.StackRecord) (Problem, bool) {
+	shared := func(commit swarm.Revision) bool { return slices.Contains(giver.Joint.Commits, commit) }
+	for _, r := range s.Stacks {
+		unfinished := !r.Removing && r.Accepted.Content != r.Healthy.Content
+		if !unfinished || r.Source != giver.Source || !slices.ContainsFunc(r.Joint.Commits, shared) {
+			continue
+		}
+		until := fmt.Sprintf("stack %s is healthy", r.Name)
+		if r.Rollout.HoldsCanary() {
+			until = fmt.Sprintf("the canary of stack %s is promoted", r.Name)
+		}
+		return Problem{
+			Code: codeRolloutRunning, Text: "being removed: kept for a rollback until " + until,
+			Command: cmp.Or(promoteCommand(r), "gitswarm status "+string(r.Name)),
+		}, true
+	}
+	return Problem{}, false
 }
