@@ -295,3 +295,61 @@ func TestASiteMovesBetweenSources(t *testing.T) {
 	s.push(map[string]string{"next/compose.yaml": web("1", serviceWith("app", siteKeys))})
 	s.untilServedBy("next/app")
 }
+
+func TestAHandoverSurvivesTheLossOfANode(t *testing.T) {
+	t.Parallel()
+	app := func(name, monitor string) string {
+		keys := monitor + "}, placement: {constraints: [node.role==worker]}"
+		return strings.NewReplacer("0s}", keys, "restart: 'no', ", "").Replace(serviceWith(name, siteKeys))
+	}
+	with := func(stack, service string) string {
+		return strings.Replace(stack, "services:\n", "services:\n"+service, 1)
+	}
+	for name, c := range map[string]struct{ giver, receiver string }{
+		"postponed rollout": {withDatabase("{}"), web("1", "")},
+		"removed stack":     {"", withDatabase(wasShopVolume)},
+		"lingering service": {web("1", ""), withDatabase(wasShopVolume)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := siteBeforeMove(t, withDatabase("{}"))
+			for _, id := range []swarm.NodeID{"n2", "n3", "n4"} {
+				s.join(id)
+				s.set(id, "", func(n *swarm.Node) { n.Description.Level = swarm.Level })
+			}
+			s.pushAndSync(map[string]string{"shop/compose.yaml": with(withDatabase("{}"), app("old", "0s"))})
+			s.healthy("shop")
+			s.pushAndApprove(map[string]string{"shop/compose.yaml": c.giver, "next/compose.yaml": with(c.receiver, app("app", "1h"))})
+			untilRunning := func(id swarm.ServiceID) (node swarm.Node) {
+				s.until(string(id)+" runs on a ready node", func(v *store.View) bool {
+					node, _ = v.Node(backendOf(v, id).Node)
+					return node.State == swarm.NodeReady
+				})
+				return node
+			}
+			for _, id := range []swarm.ServiceID{"next/app", "shop/old"} {
+				s.set(untilRunning(id).ID, "", func(n *swarm.Node) { n.State = swarm.NodeDown })
+				untilRunning(id)
+				s.siteIsAt("shop/old")
+			}
+			s.pushAndApprove(map[string]string{"next/compose.yaml": with(c.receiver, app("app", "0s"))})
+			s.untilServedBy("next/app")
+			s.until("the giver has stopped", func(v *store.View) bool { return backendOf(v, "shop/old").ID == "" })
+		})
+	}
+}
+
+func TestARenamedServiceGetsItsSiteWhenTheGiversNodeIsLost(t *testing.T) {
+	s := siteBeforeMove(t, web("1", ""))
+	s.join("n2")
+	s.set("n2", "", func(n *swarm.Node) { n.Description.Level = swarm.Level })
+	push := func(name, node, monitor string) {
+		keys := monitor + "}, placement: {constraints: [node.id==" + node + "]}"
+		s.pushAndApprove(map[string]string{"shop/compose.yaml": web("1", strings.Replace(serviceWith(name, siteKeys), "0s}", keys, 1))})
+	}
+	push("old", "n2", "0s")
+	s.healthy("shop")
+	push("app", "n1", "1h")
+	s.until("the receiver runs", func(v *store.View) bool { return backendOf(v, "shop/app").ID != "" })
+	s.set("n2", "", func(n *swarm.Node) { n.State = swarm.NodeDown })
+	s.siteIsAt("shop/app")
+}

@@ -260,10 +260,14 @@ func (h *handovers) returns(m move) bool {
 }
 
 // runs reports whether a service has a replica that is at least in the given state, and is meant to stay.
+// A task on a lost node keeps its last reported state, which does not count.
 func (h *handovers) runs(id swarm.ServiceID, state swarm.TaskState) bool {
 	for t := range h.view.EachTask(id.Stack()) {
 		stays := t.Status.State.Live() && t.Desired <= swarm.DesiredRun
-		if t.Service == id && t.Run == nil && stays && t.Status.State >= state {
+		if t.Service != id || t.Run != nil || !stays || t.Status.State < state {
+			continue
+		}
+		if node, known := h.view.Node(t.Node); state == swarm.TaskNew || known && node.State != swarm.NodeDown {
 			return true
 		}
 	}
