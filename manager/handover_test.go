@@ -353,3 +353,18 @@ func TestARenamedServiceGetsItsSiteWhenTheGiversNodeIsLost(t *testing.T) {
 	s.set("n2", "", func(n *swarm.Node) { n.State = swarm.NodeDown })
 	s.siteIsAt("shop/app")
 }
+
+func TestASiteMovesBetweenSourcesOfOneBranch(t *testing.T) {
+	site, plain := web("1", serviceWith("app", siteKeys)), web("1", serviceWith("app", ""))
+	s := siteBeforeMove(t, site)
+	s.pushAndSync(map[string]string{"gitswarm.yaml": "environments: {production: {stacks: [{path: shop}, {path: data}]}}\n"})
+	s.pushAndSync(map[string]string{"second/next/compose.yaml": plain, "second/gitswarm.yaml": "{}\n"})
+	_, err := s.manager.AddSource(t.Context(), control.NewSource{URL: s.repo, Branch: "main", Path: "second", Approved: true}, "ana")
+	must(t, err)
+	s.healthy("next")
+	s.requireSite()
+	s.push(map[string]string{"shop/compose.yaml": plain, "second/next/compose.yaml": site})
+	s.siteIsAt("next/app")
+	s.push(map[string]string{"shop/compose.yaml": site, "second/next/compose.yaml": plain}) // either source may fetch first
+	s.siteIsAt("shop/app")
+}
