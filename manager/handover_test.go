@@ -255,21 +255,21 @@ func TestASiteLeavesAStackThatKeepsFailing(t *testing.T) {
 			pushBroken := func(files map[string]string) {
 				s.withAgentPaused(func() {
 					s.pushAndApprove(files)
-					s.crashes("old/bad")
+					s.crashes("blog/bad")
 				})
 				s.headExitsWith(status.CodeFailed)
 			}
 			site := web("1", serviceWith("app", siteKeys))
 			if wasHealthy {
-				s.pushAndApprove(map[string]string{"old/compose.yaml": site})
-				s.healthy("old")
+				s.pushAndApprove(map[string]string{"blog/compose.yaml": site})
+				s.healthy("blog")
 			} else {
-				pushBroken(map[string]string{"old/compose.yaml": site + broken})
+				pushBroken(map[string]string{"blog/compose.yaml": site + broken})
 			}
-			s.siteIsAt("old/app")
+			s.siteIsAt("blog/app")
 			s.requireSite()
 			broken = strings.Replace(broken, "[a]", "[b]", 1)
-			pushBroken(map[string]string{"old/compose.yaml": web("1", serviceWith("app", "")+broken), "next/compose.yaml": site})
+			pushBroken(map[string]string{"blog/compose.yaml": web("1", serviceWith("app", "")+broken), "next/compose.yaml": site})
 			s.healthy("next")
 			s.siteIsAt("next/app")
 		})
@@ -356,15 +356,21 @@ func TestARenamedServiceGetsItsSiteWhenTheGiversNodeIsLost(t *testing.T) {
 
 func TestASiteMovesBetweenSourcesOfOneBranch(t *testing.T) {
 	site, plain := web("1", serviceWith("app", siteKeys)), web("1", serviceWith("app", ""))
-	s := siteBeforeMove(t, site)
-	s.pushAndSync(map[string]string{"gitswarm.yaml": "environments: {production: {stacks: [{path: shop}, {path: data}]}}\n"})
-	s.pushAndSync(map[string]string{"second/next/compose.yaml": plain, "second/gitswarm.yaml": "{}\n"})
-	_, err := s.manager.AddSource(t.Context(), control.NewSource{URL: s.repo, Branch: "main", Path: "second", Approved: true}, "ana")
-	must(t, err)
+	s := newSite(t)
+	s.image("1")
+	s.set("n1", "", func(n *swarm.Node) { n.Description.Level = swarm.Level })
+	s.withAgentPaused(func() { s.observe = func(*store.View) {} })
+	s.source = "none" // or push would add one for the whole repository
+	s.push(map[string]string{"first/shop/compose.yaml": site, "second/next/compose.yaml": plain})
+	for _, path := range []string{"first", "second"} {
+		_, err := s.manager.AddSource(t.Context(), control.NewSource{URL: s.repo, Branch: "main", Path: path, Approved: true}, "ana")
+		must(t, err)
+	}
+	s.healthy("shop")
 	s.healthy("next")
 	s.requireSite()
-	s.push(map[string]string{"shop/compose.yaml": plain, "second/next/compose.yaml": site})
+	s.push(map[string]string{"first/shop/compose.yaml": plain, "second/next/compose.yaml": site})
 	s.siteIsAt("next/app")
-	s.push(map[string]string{"shop/compose.yaml": site, "second/next/compose.yaml": plain}) // either source may fetch first
+	s.push(map[string]string{"first/shop/compose.yaml": site, "second/next/compose.yaml": plain}) // either source may fetch first
 	s.siteIsAt("shop/app")
 }
