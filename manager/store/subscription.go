@@ -24,7 +24,9 @@ type Touched struct {
 
 // Empty reports whether nothing was touched.
 func (t Touched) Empty() bool {
-	return !t.Everything && len(t.Stacks) == 0 && len(t.Nodes) == 0 && len(t.Sources) == 0 && !t.Hosts && !t.History
+	clusterWide := t.Everything || t.Hosts || t.History
+	hasObjects := len(t.Stacks) > 0 || len(t.Nodes) > 0 || len(t.Sources) > 0
+	return !clusterWide && !hasObjects
 }
 
 // marks collects what was touched.
@@ -63,7 +65,9 @@ func (m *marks) node(id swarm.NodeID) {
 }
 
 func (m *marks) empty() bool {
-	return !m.everything && len(m.stacks) == 0 && len(m.nodes) == 0 && len(m.sources) == 0 && !m.hosts && !m.history
+	clusterWide := m.everything || m.hosts || m.history
+	hasObjects := len(m.stacks) > 0 || len(m.nodes) > 0 || len(m.sources) > 0
+	return !clusterWide && !hasObjects
 }
 
 func (m *marks) add(other marks) {
