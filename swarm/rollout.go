@@ -58,6 +58,9 @@ type StackRecord struct {
 	// of the same name gets another one. For stacks of earlier releases it is empty, and Name stands in.
 	LogKey string `cbor:"350,keyasint,omitempty" json:",omitempty"`
 
+	// FormerNames has the Raft index at which the stack gave up each of its earlier names.
+	FormerNames map[StackName]uint64 `cbor:"410,keyasint,omitempty" json:",omitempty"`
+
 	ServiceRenames []ServiceRename `cbor:"351,keyasint,omitempty" json:",omitempty"` // newest first, one for each From
 
 	Updates StackUpdates `cbor:"235,keyasint,omitzero"` // written by the image update controller

@@ -40,17 +40,27 @@ func (s *Server) events(ctx context.Context, in *eventQuery) (func(context.Conte
 }
 
 // eventStacks returns the stacks whose events the caller asks for and may see, or nil for all events.
-func eventStacks(view View, caller access.Caller, named string) []string {
+// A former name counts only until the rename, because another stack may have taken it since.
+func eventStacks(view View, caller access.Caller, named string) map[string]uint64 {
+	stacks := make(map[string]uint64)
+	include := func(record swarm.StackRecord) {
+		stacks[string(record.Name)] = math.MaxUint64
+		for name, until := range record.FormerNames {
+			stacks[string(name)] = max(stacks[string(name)], until)
+		}
+	}
 	switch {
 	case caller.Source == "" && named == "":
 		return nil
 	case caller.Source == "":
-		return []string{named}
+		record, _ := view.Stack(swarm.StackName(named))
+		record.Name = swarm.StackName(named) // it may have been removed
+		include(record)
+		return stacks
 	}
-	stacks := []string{}
 	for _, record := range view.Stacks() {
 		if (named == "" || named == string(record.Name)) && caller.Sees(record.Of()) {
-			stacks = append(stacks, string(record.Name))
+			include(record)
 		}
 	}
 	return stacks

@@ -172,6 +172,11 @@ func (ch *change) renameStack(from, to swarm.StackName) (swarm.StackRecord, bool
 	remove(ch.txn, tableStacks, record)
 	ch.marks.stack(from)
 	record.Name = to
+	if ch.recorded || ch.meta.Changes > 0 {
+		names := make(map[swarm.StackName]uint64)
+		maps.Copy(names, record.FormerNames)
+		names[from], record.FormerNames = ch.index, names
+	}
 	ch.renameKeyspace(from, to)
 
 	for _, t := range values(ch.tasks.of(from)) {

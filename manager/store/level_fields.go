@@ -322,6 +322,8 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.Route]("Maintenance"):    swarm.IngressLevel,
 		fieldOf[swarm.Route]("ServerName"):     swarm.IngressLevel,
 
+		fieldOf[swarm.StackRecord]("FormerNames"): swarm.ChangeLevel,
+
 		fieldOf[swarm.Quarantined]("Manual"): swarm.ChangeLevel,
 
 		fieldOf[AcceptStacks]("ScaleEnds"):      swarm.ChangeLevel,

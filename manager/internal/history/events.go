@@ -3,6 +3,7 @@ package history
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -12,14 +13,16 @@ import (
 
 // EventQuery selects events.
 type EventQuery struct {
-	Stacks []string  // nil selects all events
-	After  uint64    // Raft index
-	Since  time.Time // inclusive
-	Limit  int       // selects the newest of the matching events; 0 selects all
+	// Stacks has the names to select, each with the Raft index of its last event. Nil selects all events.
+	Stacks map[string]uint64
+
+	After uint64    // Raft index
+	Since time.Time // inclusive
+	Limit int       // selects the newest of the matching events; 0 selects all
 }
 
 func (q EventQuery) excludes(e swarm.Event) bool {
-	otherStack := q.Stacks != nil && !slices.Contains(q.Stacks, string(e.Stack))
+	otherStack := q.Stacks != nil && e.Index > q.Stacks[string(e.Stack)]
 	return otherStack || e.Index <= q.After || e.At.Before(q.Since)
 }
 
@@ -61,7 +64,7 @@ func (r Reader) Events(ctx context.Context, recent []swarm.Event, q EventQuery, 
 
 // eventSegments returns the segments that may hold matching events, oldest first.
 func (r Reader) eventSegments(q EventQuery) (segments []*changelog.Segment) {
-	stacks := changelog.NewKeySet(q.Stacks)
+	stacks := changelog.NewKeySet(slices.Collect(maps.Keys(q.Stacks)))
 	for _, segment := range r.State.Segments() {
 		inRange := segment.Audit && segment.Last > q.After && !segment.Newest.Before(q.Since)
 		if inRange && (q.Stacks == nil || segment.Keys.Overlaps(stacks)) {

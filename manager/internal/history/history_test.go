@@ -215,6 +215,22 @@ func TestNoAuditEventIsLostInABurst(t *testing.T) {
 	}
 }
 
+func TestEventsFollowAStackAcrossRenames(t *testing.T) {
+	c := newCluster(t)
+	c.commit(store.AcceptStack{Name: "shop"})
+	c.audit("shop", 1500)
+	c.commit(store.AcceptStack{Name: "store", Was: "shop"})
+	c.do(store.Command{Audit: &swarm.Event{Kind: "audit", Stack: "store", Text: "1500"}})
+	c.commit(store.AcceptStack{Name: "market", Transfer: &swarm.Transfer{From: "store"}})
+	c.audit("shop", 1) // another stack
+	c.maintain()
+	c.expectEvents("stack=market&limit=0", 0, 1501)
+	c.logIn("apps")
+	c.expectEvents("stack=market&limit=0", 0, 1501)
+	c.logIn("infra")
+	c.expectEvents("limit=0", 0, 0)
+}
+
 func TestRecordsExpireExceptForOpenChangesAndTheHead(t *testing.T) {
 	c := newCluster(t)
 	c.commit(store.AcceptStack{Name: "open"})
