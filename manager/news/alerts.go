@@ -69,6 +69,7 @@ type evaluation struct {
 	notified map[string]string
 
 	alerts    []*alert
+	failures  []*alert // of changes, not notified yet
 	byKey     map[string]*alert
 	byProblem map[string]*alert // by problem ID
 	states    map[string]string
@@ -84,6 +85,7 @@ func (t *Tracker) Evaluate(cluster Situation, notified map[string]string) (state
 		byKey: map[string]*alert{}, byProblem: map[string]*alert{}, states: map[string]string{},
 	}
 	e.addSubjects()
+	e.addFailures()
 	for _, p := range e.Problems {
 		e.raise(p)
 	}
@@ -99,7 +101,7 @@ func (t *Tracker) Evaluate(cluster Situation, notified map[string]string) (state
 		}
 		e.recordResolution(a)
 	}
-	return e.states, found, e.recheck
+	return e.states, e.withFailures(found), e.recheck
 }
 
 func (e *evaluation) add(a alert) *alert {
@@ -135,6 +137,7 @@ func (e *evaluation) resolveMissing() {
 				e.states[key] = ""
 			}
 		case e.DataIncomplete && strings.HasPrefix(key, dataPrefix):
+		case e.Changes == nil && strings.HasPrefix(key, failurePrefix):
 		case open: // its subject was removed, renamed or stopped
 			e.add(alert{key: key, Notification: resolution, due: e.seenSince("end of "+key, e.Now).Add(resolveDelay)})
 		case coded && e.Coded && len(fields) == 3:

@@ -15,13 +15,17 @@ func (e *evaluation) changeOf(a *alert) (subject swarm.ChangeSubject) {
 	}
 	for change := range e.Changes {
 		if e.reports(a, change) {
-			subject = swarm.ChangeSubject{ID: change.ID.String(), Kind: string(change.Kind), By: change.By}
-			if a.rollout != 0 { // later changes have only joined the rollout
+			subject = subjectOf(change)
+			if a.rollout != 0 && change.Part(a.Stack).To.Revision == a.Revision { // later changes have only joined the rollout
 				break
 			}
 		}
 	}
 	return subject
+}
+
+func subjectOf(change *changelog.Change) swarm.ChangeSubject {
+	return swarm.ChangeSubject{ID: change.ID.String(), Kind: string(change.Kind), By: change.By}
 }
 
 func (e *evaluation) reports(a *alert, change *changelog.Change) bool {
@@ -32,17 +36,17 @@ func (e *evaluation) reports(a *alert, change *changelog.Change) bool {
 	}
 	part := change.Part(a.Stack)
 	switch {
-	case part == nil, !strings.HasPrefix(a.key, commitPrefix), part.To.Revision != a.Revision:
+	case part == nil, !strings.HasPrefix(a.key, commitPrefix):
 		return false
 	case a.rollout == 0:
-		return len(part.Services) == 0
+		return len(part.Services) == 0 && part.To.Revision == a.Revision
 	}
 	return part.Rollout == a.rollout && slices.ContainsFunc(e.Stacks, func(r swarm.StackRecord) bool {
 		return changelog.KeyOf(r) == part.Key // a removed stack of the same name had the same rollout IDs
 	})
 }
 
-// origin says what was deployed and who asked for it, as the end of a sentence: ": main@3f2c91a by Ana (c-4)"
+// origin describes what was deployed and who asked for it, as the end of a sentence: ": main@3f2c91a by Ana (c-4)"
 // for a commit, and ": main@3f2c91a (c-5, rollback by ben)" for a command.
 func origin(n swarm.Notification) (text string) {
 	by := func(name string) string {

@@ -2,8 +2,9 @@
 // since the last notification and which receivers subscribe to it. It also batches, rate limits and formats
 // the notifications. It detects no problems itself and does no I/O; package notify delivers the notifications.
 //
-// Alerts are level-triggered: the package compares states, not events. A failure that resolves
-// between two evaluations is therefore not reported, and a new leader does not send duplicates.
+// Alerts are level-triggered: the package compares states, not events, so a new leader does not send
+// duplicates. A problem that resolves between two evaluations is not reported. A failed change is, because
+// its record remains.
 package news
 
 import (

@@ -25,8 +25,8 @@ func (n *Notifier) situation(ctx context.Context, contents Contents) news.Situat
 	snap.Now = n.Store.Now()
 	situation := news.SituationOf(snap)
 	situation.Coded = n.Store.Speaks(swarm.ConditionsLevel)
-	if n.Store.Speaks(swarm.ChangeLevel) {
-		situation.Changes = n.Store.View().RecentChanges()
+	if snap.Changes != nil && n.Store.Speaks(swarm.ChangeLevel) {
+		situation.Changes = snap.Changes.RecentChanges()
 	}
 	if contents == nil || !n.Store.Speaks(swarm.RecoveryLevel) {
 		situation.Data, situation.DataIncomplete = nil, false
@@ -41,12 +41,14 @@ func (n *Notifier) snapshot(ctx context.Context, contents Contents) status.Snaps
 	if n.Snapshot != nil {
 		return n.Snapshot(ctx)
 	}
-	snap := status.Read(n.Store.View(), n.Store.Now(), func(digest swarm.Digest) (*swarm.Stack, error) {
+	view := n.Store.View()
+	snap := status.Read(view, n.Store.Now(), func(digest swarm.Digest) (*swarm.Stack, error) {
 		if contents == nil {
 			return nil, errNoContents
 		}
 		return contents(ctx, digest)
 	})
+	snap.Changes = view
 	snap.NextRun, snap.Receivers = cron.NextBehind(n.Store.Behind()), n.Failing()
 	if n.Keyspaces != nil {
 		snap.Keyspaces = n.Keyspaces()
