@@ -39,6 +39,10 @@ type Segment struct {
 
 	Newest time.Time `cbor:"6,keyasint,omitzero"`
 	Keys   KeySet    `cbor:"7,keyasint,omitempty"` // the Keys of its changes, or the stacks of its events
+
+	// PageOf is the key whose first page of history the blob holds. Such a blob has only copies of records,
+	// is not compressed, and has no Keys.
+	PageOf string `cbor:"8,keyasint,omitempty"`
 }
 
 // KeySet is a sorted set of hashed keys. A collision only costs a needless read.
@@ -96,4 +100,5 @@ type Archival struct {
 	Audits  uint64         `cbor:"2,keyasint,omitempty"` // the audit events up to this Raft index
 	Into    *Segment       `cbor:"3,keyasint,omitempty"` // holds these records; nil if they have expired
 	Drop    []swarm.Digest `cbor:"4,keyasint,omitempty"`
+	Pages   []Segment      `cbor:"5,keyasint,omitempty"` // to add; see Segment.PageOf
 }

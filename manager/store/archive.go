@@ -116,6 +116,9 @@ func (ch *change) archive(a changelog.Archival) error {
 		}
 		next = next.with(a.Into)
 	}
+	for _, page := range a.Pages {
+		next = next.with(&page)
+	}
 	put(ch.txn, tableArchive, next)
 	return nil
 }

@@ -52,24 +52,39 @@ func (a Archiver) Maintain(ctx context.Context) (time.Time, error) {
 		return time.Time{}, fmt.Errorf("archive history: %w", err)
 	}
 	removal, next := expired(a.Store.View(), now)
-	if len(removal.Changes) > 0 || removal.Audits > 0 || len(removal.Drop) > 0 {
-		if _, err := a.Store.Propose(ctx, store.Command{Archive: &removal}); err != nil {
-			return time.Time{}, fmt.Errorf("expire history: %w", err)
-		}
+	if err := a.propose(ctx, removal); err != nil {
+		return time.Time{}, fmt.Errorf("expire history: %w", err)
+	}
+	if err := a.writePages(ctx, nil); err != nil { // replaces those that had expired records
+		return time.Time{}, fmt.Errorf("index history: %w", err)
 	}
 	return next, nil
 }
 
+// propose applies an archival, unless it is empty.
+func (a Archiver) propose(ctx context.Context, archival changelog.Archival) error {
+	removesRecords := len(archival.Changes) > 0 || archival.Audits > 0
+	if !removesRecords && len(archival.Drop)+len(archival.Pages) == 0 {
+		return nil
+	}
+	_, err := a.Store.Propose(ctx, store.Command{Archive: &archival})
+	return err
+}
+
 // archiveChanges writes as many full segments as changes, which are sorted by ID, can fill.
 func (a Archiver) archiveChanges(ctx context.Context, changes []*changelog.Change) error {
+	var batches [][]*changelog.Change
 	start, size := 0, 0
-	for i, last := range changes {
-		if size += weight(last); size < changelog.SegmentParts {
-			continue
+	for i, c := range changes {
+		if size += weight(c); size >= changelog.SegmentParts {
+			batches, start, size = append(batches, changes[start:i+1]), i+1, 0
 		}
-		batch := changes[start : i+1]
-		start, size = i+1, 0
-
+	}
+	if err := a.writePages(ctx, changes[:start]); err != nil {
+		return err
+	}
+	for _, batch := range batches {
+		last := batch[len(batch)-1]
 		newest := slices.MaxFunc(batch, func(a, b *changelog.Change) int { return a.Ended.Compare(b.Ended) })
 		segment := changelog.Segment{First: uint64(batch[0].ID), Last: uint64(last.ID), Newest: newest.Ended}
 		archival := changelog.Archival{Into: &segment}
@@ -116,6 +131,5 @@ func (a Archiver) write(ctx context.Context, archival changelog.Archival, keys [
 	if archival.Into.Blob, err = a.Blobs.Put(ctx, compressed.Bytes()); err != nil {
 		return err
 	}
-	_, err = a.Store.Propose(ctx, store.Command{Archive: &archival})
-	return err
+	return a.propose(ctx, archival)
 }

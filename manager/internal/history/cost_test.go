@@ -12,22 +12,25 @@ import (
 )
 
 var costs = flag.Bool("costs", false, "run the test that stores 100,000 changes")
+var stacks = flag.Int("stacks", 500, "number of stacks that share those changes")
 
 var requests = []struct{ name, path string }{
-	{"busy history", "/v1/stacks/busy/history"}, {"quiet history", "/v1/stacks/quiet/history"}, {"status", "/v1/status"},
+	{"full history", "/v1/stacks/stack0/history"}, {"quiet history", "/v1/stacks/quiet/history"}, {"status", "/v1/status"},
 }
 
-// grow adds changes up to a total. The first five are those of a quiet stack. A busy stack has more than
-// half of the rest, and 45 other stacks share the remainder.
+// grow adds changes up to a total. The first 100 create all stacks, and give a quiet one five rows and stack0 a
+// full page, so the requests return as many rows at any total. The rest is spread evenly, which is the worst case.
 func (c *cluster) grow(total int) {
 	for n := int(c.Store.View().LastChange()); n < total; n++ {
 		switch {
 		case n < 5:
 			c.refuse("quiet", 1)
-		case n%100 < 55:
-			c.refuse("busy", 1)
+		case n == 5:
+			c.refuseAll(*stacks-1, "web is privileged")
+		case n < 100:
+			c.refuse("stack0", 1)
 		default:
-			c.refuse(swarm.StackName(fmt.Sprint("stack", n%100)), 1)
+			c.refuse(swarm.StackName(fmt.Sprint("stack", n%(*stacks-1))), 1)
 		}
 		if n%5000 == 0 {
 			c.maintain()

@@ -1,6 +1,7 @@
 package history_test
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -22,6 +23,7 @@ import (
 	"github.com/gitswarm/gitswarm/manager/api/access"
 	"github.com/gitswarm/gitswarm/manager/blobs"
 	"github.com/gitswarm/gitswarm/manager/internal/history"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -87,17 +89,20 @@ func (c *cluster) maintain() {
 	c.must(err)
 }
 
-func (c *cluster) commit(stack store.AcceptStack) {
+func (c *cluster) commit(stacks ...store.AcceptStack) {
 	digest := codec.DigestBytes(fmt.Append(nil, c.Store.View().Index()))
-	stack.Head = swarm.Rendered{
+	head := swarm.Rendered{
 		Revision: swarm.Revision("main@sha1:" + digest[7:47]), Content: digest,
 		Author: "Ana", Subject: "Update the payment provider", Committed: c.Store.Now(),
 	}
+	for i := range stacks {
+		stacks[i].Head = head
+	}
 	c.do(store.Command{
-		Change: &changelog.Request{Author: stack.Head.Author, Summary: stack.Head.Subject},
+		Change: &changelog.Request{Author: head.Author, Summary: head.Subject},
 		AcceptStacks: &store.AcceptStacks{
-			Source: "apps", Status: swarm.SourceStatus{Head: stack.Head.Revision},
-			Stacks: []store.AcceptStack{stack}, LogKeys: true,
+			Source: "apps", Status: swarm.SourceStatus{Head: head.Revision},
+			Stacks: stacks, LogKeys: true,
 		},
 	})
 }
@@ -107,6 +112,16 @@ func (c *cluster) refuse(stack swarm.StackName, commits int) {
 	for range commits {
 		c.commit(store.AcceptStack{Name: stack, Problem: &swarm.Problem{Kind: swarm.ProblemPolicy, Text: "web is privileged"}})
 	}
+}
+
+// refuseAll records one commit to stack0, stack1 and so on.
+func (c *cluster) refuseAll(count int, reason string) {
+	stacks := make([]store.AcceptStack, count)
+	for i := range stacks {
+		stacks[i].Name = swarm.StackName(fmt.Sprint("stack", i))
+		stacks[i].Problem = &swarm.Problem{Kind: swarm.ProblemPolicy, Text: reason}
+	}
+	c.commit(stacks...)
 }
 
 func (c *cluster) audit(stack swarm.StackName, events int) {
@@ -178,6 +193,52 @@ func TestArchivedChangesStayInTheHistoryOfARenamedStack(t *testing.T) {
 	c.request(http.MethodPost, "/v1/stacks/shop/rollback", `{"to":"c-1"}`, http.StatusNotFound)
 	c.logIn("infra")
 	c.request(http.MethodGet, "/v1/changes/c-1", "", http.StatusNotFound)
+}
+
+type countedBlobs struct {
+	*blobs.Blobs
+	reads int
+}
+
+func (b *countedBlobs) Get(ctx context.Context, digest swarm.Digest) ([]byte, error) {
+	b.reads++
+	return b.Blobs.Get(ctx, digest)
+}
+
+func TestAFirstPageThatHasLeftMemoryTakesOneRead(t *testing.T) {
+	c := newCluster(t)
+	start := c.Store.Now()
+	expect := func(rows int) {
+		t.Helper()
+		c.maintain()
+		view, counted := c.Store.View(), &countedBlobs{Blobs: c.Blobs}
+		stack, _ := view.Stack("stack7")
+		reader := history.Reader{State: view, Blobs: counted}
+		page, err := reader.Entries(t.Context(), status.Snapshot{}, stack, history.Page{Limit: control.HistoryPage})
+		if c.must(err); counted.reads != 1 || len(page) != min(rows, control.HistoryPage) {
+			t.Fatalf("got %d of %d rows with %d reads", len(page), rows, counted.reads)
+		}
+		for i, entry := range page {
+			if want := view.LastChange() - changelog.ID(i); entry.Change != want.String() {
+				t.Fatalf("row %d is %s, want %s", i, entry.Change, want)
+			}
+		}
+		if all := c.names("stack7"); len(all) != rows {
+			t.Errorf("history = %v, want %d rows", all, rows)
+		}
+	}
+	for n := 1; n <= 80; n++ {
+		c.fork.SetNow(start.Add(time.Duration(n) * day))
+		c.refuseAll(25, strings.Repeat("x", 2000)) // 34 of these fit into memory, and two fill a segment
+		if n >= 40 && n%10 == 0 {
+			expect(n)
+		}
+	}
+	c.fork.SetNow(start.Add(changelog.DefaultRetention + 40*day))
+	expect(40)
+	if got := c.get("/v1/changes/c-41"); strings.Count(got, `"stack":`) != 25 {
+		t.Errorf("c-41 lacks some of its stacks: %s", got)
+	}
 }
 
 func TestHistoryListsCommitsThatWereRefusedSinceTheStackExists(t *testing.T) {
@@ -272,8 +333,10 @@ func TestNewRecordsWakeTheArchiver(t *testing.T) {
 		for i, add := range []func(){func() { c.audit("db", 1500) }, func() { c.refuse("shop", 384) }} {
 			synctest.Wait()
 			add()
-			if synctest.Wait(); len(c.Store.View().Segments()) != i+1 {
-				t.Fatalf("got %d segments, want %d", len(c.Store.View().Segments()), i+1)
+			synctest.Wait()
+			isPage := func(s *changelog.Segment) bool { return s.PageOf != "" }
+			if got := len(slices.DeleteFunc(slices.Clone(c.Store.View().Segments()), isPage)); got != i+1 {
+				t.Fatalf("got %d segments, want %d", got, i+1)
 			}
 		}
 	})

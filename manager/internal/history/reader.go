@@ -7,6 +7,8 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"iter"
+	"math"
 	"slices"
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
@@ -28,7 +30,8 @@ func (r Reader) Change(ctx context.Context, id changelog.ID) (*changelog.Change,
 		return &c, nil
 	}
 	for _, segment := range r.State.Segments() {
-		if segment.Audit || uint64(id) < segment.First || uint64(id) > segment.Last {
+		inRange := segment.First <= uint64(id) && uint64(id) <= segment.Last
+		if !inRange || segment.Audit || segment.PageOf != "" {
 			continue
 		}
 		changes, err := read[*changelog.Change](ctx, r, segment)
@@ -52,7 +55,8 @@ func (r Reader) changes(ctx context.Context, keys []string, before changelog.ID,
 	var found []*changelog.Change
 	add := func(changes []*changelog.Change) {
 		found = append(found, slices.DeleteFunc(changes, func(c *changelog.Change) bool { return c.ID >= before })...)
-		slices.SortFunc(found, func(a, b *changelog.Change) int { return cmp.Compare(b.ID, a.ID) })
+		slices.SortStableFunc(found, func(a, b *changelog.Change) int { return cmp.Compare(b.ID, a.ID) })
+		found = slices.CompactFunc(found, func(a, b *changelog.Change) bool { return a.ID == b.ID })
 		found = found[:min(len(found), limit)]
 	}
 	for _, key := range keys {
@@ -61,28 +65,57 @@ func (r Reader) changes(ctx context.Context, keys []string, before changelog.ID,
 	unrelated := func(c *changelog.Change) bool {
 		return !slices.ContainsFunc(c.Keys(), func(key string) bool { return slices.Contains(keys, key) })
 	}
-	wanted := changelog.NewKeySet(keys)
-	if !r.State.ArchivedKeys().Overlaps(wanted) {
-		return found, nil
-	}
-	for _, segment := range slices.Backward(r.State.Segments()) {
+	for segment := range r.segmentsWith(keys, before == math.MaxUint64 && limit <= pageRows) {
 		tooOld := len(found) == limit && segment.Last < uint64(found[limit-1].ID)
-		tooNew := segment.First >= uint64(before)
-		if segment.Audit || tooOld || tooNew || !segment.Keys.Overlaps(wanted) {
+		if tooNew := segment.First >= uint64(before); tooOld || tooNew {
 			continue
 		}
 		changes, err := read[*changelog.Change](ctx, r, segment)
 		if err != nil {
 			return nil, err
 		}
-		add(slices.DeleteFunc(changes, unrelated))
+		if segment.PageOf == "" {
+			changes = slices.DeleteFunc(changes, unrelated)
+		}
+		add(changes)
 	}
 	return found, nil
 }
 
+// segmentsWith yields the segments to search for the changes with one of the keys, the last one written first.
+// For a first page, a key's stored page replaces its segments.
+func (r Reader) segmentsWith(keys []string, firstPage bool) iter.Seq[*changelog.Segment] {
+	return func(yield func(*changelog.Segment) bool) {
+		var unpaged []string
+		for _, key := range keys {
+			if !r.isArchived(key) {
+				continue
+			}
+			if page := r.pageOf(key); page == nil || !firstPage {
+				unpaged = append(unpaged, key)
+			} else if !yield(page) {
+				return
+			}
+		}
+		if len(unpaged) == 0 {
+			return
+		}
+		wanted := changelog.NewKeySet(unpaged)
+		for _, segment := range slices.Backward(r.State.Segments()) {
+			if !segment.Audit && segment.Keys.Overlaps(wanted) && !yield(segment) {
+				return
+			}
+		}
+	}
+}
+
+func (r Reader) isArchived(key string) bool {
+	return r.State.ArchivedKeys().Overlaps(changelog.NewKeySet([]string{key}))
+}
+
 func read[T any](ctx context.Context, r Reader, segment *changelog.Segment) (records []T, err error) {
 	data, err := r.Blobs.Get(ctx, segment.Blob)
-	if err == nil {
+	if err == nil && segment.PageOf == "" {
 		data, err = decompress(data)
 	}
 	if err == nil {

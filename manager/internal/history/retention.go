@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
-	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -39,7 +38,7 @@ func surplus(view *store.View) []*changelog.Change {
 			listed[key] = 0
 		}
 	}
-	var byRow [control.HistoryPage + 1][]*changelog.Change // the extra row tells a reader that there is another page
+	var byRow [pageRows][]*changelog.Change
 	all := slices.Collect(view.RecentChanges())
 	for i, c := range slices.Backward(all) {
 		row := len(byRow)
@@ -131,9 +130,13 @@ func expired(view *store.View, now time.Time) (removal changelog.Archival, next 
 	}
 	sizes := make(map[bool]int) // by Segment.Audit
 	for _, segment := range slices.Backward(view.Segments()) {
+		if segment.PageOf != "" {
+			continue
+		}
 		if sizes[segment.Audit] += segment.Size; sizes[segment.Audit] > maxArchiveSize || isExpired(segment.Newest) {
 			removal.Drop = append(removal.Drop, segment.Blob)
 		}
 	}
+	removal.Drop = append(removal.Drop, outdatedPages(view, removal)...)
 	return removal, now.Add(max(wait, expiryInterval))
 }
