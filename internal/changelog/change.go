@@ -35,7 +35,7 @@ func ParseID(text string) (ID, bool) {
 	return ID(n), n > 0
 }
 
-// Kind says how a change was requested.
+// Kind describes how a change was requested.
 type Kind string
 
 // The kinds of changes.
@@ -58,7 +58,7 @@ type Outcome string
 
 // The outcomes. The first three are open. The others are final: another attempt is another change.
 const (
-	Pending    Outcome = "pending" // it will start without anyone's help
+	Pending    Outcome = "pending" // it will start automatically
 	Waiting    Outcome = "waiting" // for a person or a deployment window
 	Running    Outcome = "running"
 	Succeeded  Outcome = "succeeded"
@@ -95,7 +95,7 @@ const (
 type State struct {
 	Outcome Outcome `cbor:"1,keyasint,omitempty"`
 	Cause   Cause   `cbor:"2,keyasint,omitempty"`
-	Reason  string  `cbor:"3,keyasint,omitempty"` // for people; may quote a container's output
+	Reason  string  `cbor:"3,keyasint,omitempty"` // human-readable; may quote a container's output
 }
 
 // Change is the record of one commit or command. Stored values, including their parts, are immutable.
@@ -144,7 +144,7 @@ type Approval struct {
 	At   time.Time `cbor:"3,keyasint,omitzero"`
 }
 
-// Request asks the store to record a command. Its fields add what the command itself does not say.
+// Request asks the store to record a command. Its fields add what the command itself does not contain.
 type Request struct {
 	Author  string       `cbor:"1,keyasint,omitempty"` // of a commit
 	Summary string       `cbor:"2,keyasint,omitempty"`

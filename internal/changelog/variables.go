@@ -9,7 +9,7 @@ import (
 // VariablesRule is the rule of the finding that VariablesWarning reads.
 const VariablesRule = "variables"
 
-// VariablesWarning says why the running revision did not get new variables while the newest commit is
+// VariablesWarning explains why the running revision did not get new variables while the newest commit is
 // blocked, or returns "".
 func VariablesWarning(stack swarm.StackRecord) string {
 	for _, f := range stack.Warnings {

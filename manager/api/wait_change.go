@@ -42,7 +42,7 @@ func changeBy(user string, stack swarm.StackName, before, after changelog.Reader
 }
 
 // branchCheck finds out, once per wait, how the branches relate to a commit that their sources have passed.
-// The cluster's state cannot tell: a force-push may have returned to that commit, or dropped it.
+// The cluster's state does not show it: a force-push may have returned to that commit, or dropped it.
 type branchCheck struct {
 	*Server
 	goal     Goal

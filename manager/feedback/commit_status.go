@@ -148,7 +148,7 @@ func successText(result changelog.Change) string {
 }
 
 // unchangedText describes a commit that changes no stack. It contains the commits before it, so the text
-// says if one of them is not deployed. It is open while that one is.
+// mentions if one of them is not deployed. It is open while that one is.
 func unchangedText(view *store.View, result changelog.Change) (text string, open bool) {
 	text = "no stacks changed"
 	earlier := make(map[swarm.StackName]swarm.Revision)
@@ -187,7 +187,7 @@ func unchangedText(view *store.View, result changelog.Change) (text string, open
 	return text, open
 }
 
-// rolledBackManually reports whether an operator has undone a commit, whose record still says that it succeeded.
+// rolledBackManually reports whether an operator has undone a commit, whose record still shows that it succeeded.
 func rolledBackManually(stack *swarm.StackRecord, revision swarm.Revision) bool {
 	undone := func(q swarm.Quarantined) bool { return q.Revision == revision && q.IsManual() }
 	return stack.Accepted.Revision != revision && slices.ContainsFunc(stack.Quarantine, undone)

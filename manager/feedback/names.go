@@ -51,7 +51,7 @@ func freeSuffix(view *store.View, source swarm.Source, reports map[swarm.SourceI
 	return string(source.ID)
 }
 
-// commentLabel tells a source's comment from those of other sources on the same pull request.
+// commentLabel distinguishes a source's comment from those of other sources on the same pull request.
 func commentLabel(view *store.View, source swarm.Source) string {
 	for _, other := range siblings(view, source) {
 		if other.EnvironmentName() == source.EnvironmentName() && other.Status.Head.Branch() == source.Status.Head.Branch() {

@@ -282,7 +282,7 @@ func lastFailure(r swarm.StackRecord) swarm.Quarantined {
 	return swarm.Quarantined{Revision: r.Rollout.To.Revision, Why: r.Rollout.Why}
 }
 
-// logsCommand shows what the replica that failed had to say. It names the revision only if a container
+// logsCommand shows the output of the replica that failed. It names the revision only if a container
 // of it is known: the replica may never have started, or come from a commit that this one superseded.
 func (s Snapshot) logsCommand(r swarm.StackRecord, revision swarm.Revision) string {
 	if r.Rollout.FailedBy == "" {

@@ -7,7 +7,7 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// Judge says how a wait for one stack ended, or what it waits for: ok is false while
+// Judge reports how a wait for one stack ended, or what it waits for: ok is false while
 // it goes on. Nothing ends as healthy while a service is down or has too few replicas.
 func (s Snapshot) Judge(r swarm.StackRecord, goal Goal, seen Progress) (outcome Outcome, ok bool) {
 	return s.waitFor(goal, seen).judge(r)
@@ -105,7 +105,7 @@ func (w wait) judgeAll() (outcome Outcome, pending []string, ok bool) {
 	return outcome, pending, len(pending) == 0
 }
 
-// judgeMissing answers while there is no stack of the goal.
+// judgeMissing returns the outcome while there is no stack of the goal.
 func (w wait) judgeMissing() (Outcome, []string, bool) {
 	if len(w.goal.Stacks) > 0 || w.seen.removing[w.goal.Stack] {
 		return Outcome{CodeHealthy, "removed", "all requested stacks were removed"}, nil, true

@@ -8,7 +8,7 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// judgeServices answers by what runs now, while no rollout does.
+// judgeServices evaluates what runs now, while no rollout does.
 func (w wait) judgeServices(r swarm.StackRecord) (Outcome, bool) {
 	name := fmt.Sprintf("%s: %s", r.Name, Target(r).Revision.Short())
 	waits, final := w.unsettled(r)
@@ -50,7 +50,7 @@ func (w wait) replicasText(r swarm.StackRecord) string {
 }
 
 // unsettled lists what is not as it must be, of the goal's services or of the whole
-// stack, and whether some of it stays so unless somebody does something.
+// stack, and whether some of it needs an operator.
 func (w wait) unsettled(r swarm.StackRecord) (waits []string, final bool) {
 	content, known := w.ContentOf(Target(r))
 	if !known {

@@ -43,9 +43,9 @@ func (w wait) judgeCurrent(r swarm.StackRecord) (outcome Outcome, ok bool) {
 	return w.judgeNewest(r, source)
 }
 
-// judgeRevision answers for a revision that is over: history remembers it, or
+// judgeRevision evaluates a revision that is over: history remembers it, or
 // a newer commit took the stack. A revision that did not touch the stack is
-// answered by what the stack does anyway.
+// evaluated by the stack's current state.
 func (w wait) judgeRevision(r swarm.StackRecord) (Outcome, bool) {
 	if Matches(r.Head.Revision, w.goal.Revision) {
 		return Outcome{}, false
@@ -87,7 +87,7 @@ func (w wait) endedOutcome(r swarm.StackRecord, ended swarm.Ended) (Outcome, boo
 	return Outcome{}, false
 }
 
-// judgeNewest answers for the newest commit that touched the stack.
+// judgeNewest evaluates the newest commit that touched the stack.
 func (w wait) judgeNewest(r swarm.StackRecord, source swarm.Source) (Outcome, bool) {
 	if outcome, ok := heldOutcome(r, source); ok {
 		return outcome, true
@@ -121,7 +121,7 @@ func (w wait) judgeNewest(r swarm.StackRecord, source swarm.Source) (Outcome, bo
 	return w.judgeRollout(r)
 }
 
-// judgeAsked answers for what an operator asked for: a restart, another number
+// judgeAsked evaluates what an operator asked for: a restart, another number
 // of replicas, another revision. An older rollout that failed is none of it.
 func (w wait) judgeAsked(r swarm.StackRecord, source swarm.Source) (Outcome, bool) {
 	switch {
@@ -160,7 +160,7 @@ func (w wait) restartDue(r swarm.StackRecord) bool {
 	})
 }
 
-// judgeRollout answers by the stack's rollout, and by what runs once that is
+// judgeRollout evaluates the stack's rollout, and what runs once that is
 // over.
 func (w wait) judgeRollout(r swarm.StackRecord) (Outcome, bool) {
 	rollout := r.Rollout
