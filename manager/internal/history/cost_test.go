@@ -32,7 +32,7 @@ func (c *cluster) grow(total int) {
 		default:
 			c.refuse(swarm.StackName(fmt.Sprint("stack", n%(*stacks-1))), 1)
 		}
-		if n%5000 == 0 {
+		if n%25_000 == 0 { // each pass rewrites the first page of every stack
 			c.maintain()
 		}
 	}
