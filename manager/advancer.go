@@ -225,8 +225,9 @@ func (a *advancer) storePartialRollback(ctx context.Context, decide *store.Decid
 
 // isNoop reports whether proposing d would change nothing.
 func isNoop(d store.Decide) bool {
-	return d.Decision.Empty() && len(d.Networks) == 0 && len(d.DropNetworks) == 0 && len(d.Endpoints) == 0 && len(d.DropEndpoints) == 0 && len(d.Volumes) == 0 &&
-		len(d.Givers) == 0
+	keepsNetworks := len(d.Networks)+len(d.DropNetworks) == 0
+	keepsEndpoints := len(d.Endpoints)+len(d.DropEndpoints)+len(d.Givers) == 0
+	return d.Decision.Empty() && keepsNetworks && keepsEndpoints && len(d.Volumes) == 0
 }
 
 // dependsOnAllNodes reports whether a change to any node can affect the stack. That is the case if

@@ -116,7 +116,7 @@ func (k Cluster) droppedTakeovers(c Change) (found []Question) {
 }
 
 // forgottenDirectories finds the databases that a rollback or retry brings back, and that may not find
-// their host directory. Only their tasks tell on which node that is, and those went with the service.
+// their host directory. Only their tasks record its node, and those were deleted with the service.
 func (k Cluster) forgottenDirectories(c Change) (found []Question) {
 	if !c.Switch {
 		return nil

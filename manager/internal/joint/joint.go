@@ -12,13 +12,13 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// Cluster answers the questions that are too costly to ask about every part.
+// Cluster has the checks that are too costly to run for every part.
 type Cluster interface {
 	// Preflight checks a part that has not begun.
 	Preflight(*Part) Preflight
 	// CanReturn reports whether a giver can safely run Joint.From once its receivers have stopped.
 	CanReturn(giver *Part, receivers []*Part) bool
-	// Overdue is asked in each round about a receiver that does not start what its giver has stopped.
+	// Overdue is called in each round for a receiver that does not start what its giver has stopped.
 	// It reports whether that has lasted for the receiver's progress deadline.
 	Overdue(receiver *Part) bool
 }

@@ -166,7 +166,7 @@ func (p *Part) stalls() bool {
 	return p.Idle || p.Rollout.Phase.Ended() && (readiness == Preparing || readiness == Stuck)
 }
 
-// mustWithdraw reports whether the part has failed, and could start its new services again by itself.
+// mustWithdraw reports whether the part has failed, and could restart its new services automatically.
 func (p *Part) mustWithdraw() bool {
 	firstDeployment := p.Rollout.Phase == swarm.PhaseFailed && p.Healthy.Content == ""
 	ended := firstDeployment || p.Rollout.Phase == swarm.PhaseRolledBack
