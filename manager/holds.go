@@ -29,10 +29,11 @@ import (
 // next window, this also notices when the clock is set.
 const holdCheckInterval = time.Second
 
-// holdsController accepts held commits once their rules allow it. Any change may release any of them.
-func (a *accepter) holdsController() controller.Controller {
+// releaseHolds accepts held commits once their rules allow it, until ctx is done. Any change may release any of them.
+func (a *accepter) releaseHolds(ctx context.Context) error {
 	held := make(map[swarm.StackName]bool)
-	together := &joints{renderer: a.renderer, stacks: make(map[swarm.StackName]uint64)}
+	together := &joints{renderer: a.renderer, stacks: make(map[swarm.StackName]uint64), pulled: controller.NewSignal()}
+	defer together.stopPulls()
 	reconcile := func(ctx context.Context, request controller.Request) (requeueAt time.Time, _ error) {
 		changed := changedStacks(a.store.View(), request.Changes)
 		for _, name := range changed {
@@ -48,7 +49,9 @@ func (a *accepter) holdsController() controller.Controller {
 		}
 		return requeueAt, nil
 	}
-	return controller.Controller{Name: "holds", Store: a.store, Reconcile: reconcile}
+	return controller.Run(ctx, a.log, controller.Controller{
+		Name: "holds", Store: a.store, Wake: together.pulled, Reconcile: reconcile,
+	})
 }
 
 // windowCache has the results of holds.NextWindow during one pass.

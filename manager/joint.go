@@ -9,8 +9,10 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/manager/internal/guard"
 	"github.com/gitswarm/gitswarm/manager/internal/holds"
 	"github.com/gitswarm/gitswarm/manager/internal/joint"
@@ -59,6 +61,10 @@ type joints struct {
 	// stalled has the time since when each receiver has left a service down. Like every progress deadline,
 	// it starts again with a new leader.
 	stalled map[swarm.StackName]time.Time
+
+	pulls   map[imageOnNode]*receiverPull // that the last round waited for
+	pulling sync.WaitGroup
+	pulled  controller.Signal
 }
 
 type stackVersion struct {
@@ -74,7 +80,9 @@ type jointRound struct {
 	contents      map[swarm.StackName]jointContents
 	prospect      *placement.Prospect // built on first use
 	stalledBefore map[swarm.StackName]time.Time
-	err           error // voids the verdicts
+	pullsBefore   map[imageOnNode]*receiverPull
+	dataNodes     map[string][]swarm.NodeID // built on first use
+	err           error                     // voids the verdicts
 }
 
 // reconcile stores the progress of the joint changes, and returns the verdicts for the held stacks to follow.
@@ -84,6 +92,7 @@ func (j *joints) reconcile(ctx context.Context, changed []swarm.StackName, opens
 	}
 	round := &jointRound{joints: j, ctx: ctx, view: j.store.View(), contents: make(map[swarm.StackName]jointContents)}
 	round.stalledBefore, j.stalled = j.stalled, make(map[swarm.StackName]time.Time)
+	round.pullsBefore, j.pulls = j.pulls, make(map[imageOnNode]*receiverPull)
 	var parts []*joint.Part
 	j.track(round.view, changed)
 	for _, name := range slices.Sorted(maps.Keys(j.stacks)) {
@@ -91,6 +100,7 @@ func (j *joints) reconcile(ctx context.Context, changed []swarm.StackName, opens
 		parts = append(parts, round.part(record, opens))
 	}
 	verdicts := joint.Decide(parts, round)
+	round.cancelUnusedPulls()
 	if round.err != nil {
 		return nil, fmt.Errorf("check changes across stacks: %w", round.err)
 	}

@@ -66,7 +66,7 @@ func (l *leader) controllers() []controller.Controller {
 		controller.Wrap("builds", l.runBuilds),       // builds the images that accepted commits lack
 		controller.Wrap("pre-pulls", l.prePullImages),
 		controller.Wrap("traffic", l.collectTraffic),
-		l.commits.holdsController(),
+		controller.Wrap("holds", l.commits.releaseHolds),
 		l.commits.handoversController(),
 		controller.Wrap("volume-moves", l.moveVolumes),
 		controller.Wrap("standby", l.keepStandbyCopies),

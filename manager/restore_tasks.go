@@ -29,12 +29,16 @@ func (m *Manager) PlaceRestore(ctx context.Context, r swarm.Restore, service swa
 
 // PullImage pulls a service's image on a node. A backup target may stand in for the registry.
 func (m *Manager) PullImage(ctx context.Context, node swarm.NodeID, service swarm.Service) error {
-	err := m.volumes.PullImage(ctx, node, service)
+	return m.pullImage(ctx, node, service)
+}
+
+func (s *clusterState) pullImage(ctx context.Context, node swarm.NodeID, service swarm.Service) error {
+	err := s.volumes.PullImage(ctx, node, service)
 	if errors.Is(err, volumeops.ErrNoMoves) {
 		return nil // the node pulls the image when it starts a task
 	}
-	if err != nil && m.images.RestorePulled(ctx, node, service.Task.Image, service.Task.Manifest) == nil {
-		return m.volumes.PullImage(ctx, node, service)
+	if err != nil && s.images.RestorePulled(ctx, node, service.Task.Image, service.Task.Manifest) == nil {
+		return s.volumes.PullImage(ctx, node, service)
 	}
 	return err
 }

@@ -16,6 +16,9 @@ import (
 type Cluster interface {
 	// Preflight checks a part that has not begun.
 	Preflight(*Part) Preflight
+	// Pull downloads a receiver's images to the nodes that have its data, in the background. It reports whether
+	// all are there, or else the last failure. A download is canceled after a round without this call.
+	Pull(receiver *Part) (done bool, err error)
 	// CanReturn reports whether a giver can safely run Joint.From once its receivers have stopped.
 	CanReturn(giver *Part, receivers []*Part) bool
 	// Overdue is called in each round for a receiver that does not start what its giver has stopped.
@@ -78,6 +81,7 @@ type round struct {
 	members  map[scope][]*Part
 	laggards map[scope]laggard
 	unplaced map[scope]laggard // filled on demand
+	unpulled map[scope]laggard // likewise
 	active   map[scope]bool    // a part waits or may return
 	withheld map[scope]bool    // a giver still has the item, and is not about to give it up
 	verdicts map[swarm.StackName]*Verdict
@@ -88,7 +92,7 @@ func Decide(parts []*Part, cluster Cluster) map[swarm.StackName]*Verdict {
 	r := round{
 		cluster: cluster, parts: map[swarm.StackName]*Part{}, members: map[scope][]*Part{},
 		laggards: map[scope]laggard{}, unplaced: map[scope]laggard{}, active: map[scope]bool{},
-		withheld: map[scope]bool{}, verdicts: map[swarm.StackName]*Verdict{},
+		unpulled: map[scope]laggard{}, withheld: map[scope]bool{}, verdicts: map[swarm.StackName]*Verdict{},
 	}
 	for _, p := range parts {
 		r.add(p)
@@ -155,6 +159,29 @@ func (r *round) awaited(p *Part) laggard {
 			worst = worst.worse(r.firstUnplaced(s))
 		}
 	}
+	if worst.readiness > Prepared { // images come last, because a node may prune them during a long wait
+		return worst
+	}
+	for _, s := range scopes {
+		worst = worst.worse(r.pull(s))
+	}
+	return worst
+}
+
+// pull returns a part whose images are not yet on the nodes with its data.
+func (r *round) pull(s scope) laggard {
+	worst, known := r.unpulled[s]
+	if known {
+		return worst
+	}
+	for _, p := range r.members[s] {
+		if done, err := r.cluster.Pull(p); err != nil {
+			worst = worst.worse(laggard{Stuck, p.Name, "cannot start: " + err.Error()})
+		} else if !done {
+			worst = worst.worse(laggard{readiness: Preparing})
+		}
+	}
+	r.unpulled[s] = worst
 	return worst
 }
 

@@ -2,6 +2,7 @@ package joint
 
 import (
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 
@@ -15,6 +16,8 @@ type move struct {
 	irreversible   bool
 	overdue        bool
 	preflights     int
+	pulling        bool
+	pullErr        error
 }
 
 func (m *move) Preflight(p *Part) Preflight {
@@ -22,6 +25,13 @@ func (m *move) Preflight(p *Part) Preflight {
 		return Preflight{}
 	}
 	return Preflight{FailsNow: m.obstacle != "", Obstacle: m.obstacle}
+}
+
+func (m *move) Pull(p *Part) (bool, error) {
+	if p != m.db {
+		return true, nil
+	}
+	return !m.pulling, m.pullErr
 }
 
 func (m *move) CanReturn(*Part, []*Part) bool { return !m.irreversible }
@@ -90,6 +100,9 @@ func TestVerdicts(t *testing.T) {
 		"building":           {func(m *move) { has(m.db, swarm.ProblemBuilding) }, "held()"},
 		"build failed":       {func(m *move) { has(m.db, swarm.ProblemBuildFailed) }, "held(db) failed"},
 		"image missing":      {func(m *move) { has(m.db, swarm.ProblemWaiting) }, "held(db)"},
+		"pulling":            {func(m *move) { m.pulling = true }, "held()"},
+		"pull fails":         {func(m *move) { m.pulling, m.pullErr = true, io.EOF }, "held(db)"},
+		"expedited, pulling": {func(m *move) { m.shop.Gate, m.pulling = expedited, true }, "held()"},
 		"unapproved":         {func(m *move) { has(m.db, swarm.ProblemApproval) }, "held(db) blocked"},
 		"no capacity":        {func(m *move) { m.obstacle = "no memory" }, "held(db)"},
 		"receiver suspended": {func(m *move) { m.db.Suspended = "ana" }, "held(db) blocked"},
