@@ -157,6 +157,9 @@ func (r *jointRound) part(record swarm.StackRecord, opens windowCache) *joint.Pa
 	if joint.Vacates(record) {
 		p.Runs = slices.ContainsFunc(r.view.Tasks(record.Name), func(t swarm.Task) bool { return t.Status.State.Live() })
 	}
+	if record.Suspended != "" {
+		r.noteUnserved(p)
+	}
 	if record.Head.Content == "" && !record.Joint.Passive {
 		p.Takes = append(p.Takes, joint.Item{Unknown: true})
 	}
@@ -172,12 +175,29 @@ func (r *jointRound) part(record swarm.StackRecord, opens windowCache) *joint.Pa
 	return p
 }
 
+// noteUnserved fills in Part.Unserved and Part.Pauses.
+func (r *jointRound) noteUnserved(p *joint.Part) {
+	accepted, err := r.content(r.ctx, p.Accepted.Content)
+	r.err = errors.Join(r.err, err)
+	replicas := replicasByService(r.view, p.Name)
+	for _, w := range guard.NewWriters(r.contents[p.Name].healthy, accepted) {
+		serves := func(t *swarm.Task) bool { return t.Spec == w.Service.Spec && t.Status.State == swarm.TaskHealthy }
+		if slices.ContainsFunc(replicas[w.Service.Name], serves) {
+			continue
+		}
+		p.Pauses = p.Pauses || w.Service.Update.OnFailure == swarm.FailurePause
+		for _, mount := range w.Spec.Mounts {
+			p.Unserved = append(p.Unserved, joint.Item{Data: mount.WrittenData(p.Name)})
+		}
+	}
+}
+
 // isIdle returns joint.Part.Idle.
 func isIdle(view *store.View, record swarm.StackRecord, healthy *swarm.Stack) bool {
 	rollout := record.Rollout
 	waits := rollout.Phase == swarm.PhaseWaiting || rollout.Phase == swarm.PhaseProgressing && rollout.Touched.IsZero()
 	current := rollout.To.Content == record.Accepted.Content && rollout.To.Content != record.Healthy.Content
-	return waits && current && !record.Frozen() && !slices.ContainsFunc(view.Tasks(record.Name), func(t swarm.Task) bool {
+	return waits && current && !record.IsStopped() && !slices.ContainsFunc(view.Tasks(record.Name), func(t swarm.Task) bool {
 		old, _ := healthy.Service(t.Service.Name())
 		return t.Run == nil && t.Spec != old.Spec && t.Status.State.Running()
 	})
@@ -292,6 +312,8 @@ func (r *jointRound) updates(parts []*joint.Part, verdicts map[swarm.StackName]*
 func withJoint(stack reconciler.View) reconciler.View {
 	if joint.Vacates(stack.Record) {
 		stack.Record.Removing, stack.Record.Suspended, stack.Accepted = true, "", nil
+	} else if joint.Aborts(stack.Record) {
+		stack.Record.Suspended = ""
 	}
 	unchanged := stack.Accepted != nil && stack.Record.Accepted.Content == stack.Record.Healthy.Content
 	if !unchanged || len(stack.Record.Joint.Nodes) == 0 {

@@ -3,10 +3,13 @@ package manager
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 
+	"github.com/gitswarm/gitswarm/internal/changelog"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -44,4 +47,80 @@ func TestDatabaseStaysUntilItsNodeHasTheImage(t *testing.T) {
 	agents.repaired.Store(true)
 	s.databaseRunsIn("db", "db")
 	s.moveIsOver()
+}
+
+// beginMove returns once shop's database is about to stop for the receiver. The agent must be paused.
+func (s *site) beginMove(giver string, receiver swarm.StackName, text string) {
+	s.Helper()
+	s.pushAndApprove(map[string]string{"shop/compose.yaml": giver, string(receiver) + "/compose.yaml": text})
+	s.until("the move has begun", func(v *store.View) bool {
+		return liveDatabases(v)[0].Desired > swarm.DesiredRun && s.record(receiver).Rollout.Phase == swarm.PhaseWaiting
+	})
+}
+
+func TestDatabaseReturnsFromASuspendedReceiver(t *testing.T) {
+	t.Parallel()
+	for _, receiver := range []swarm.StackName{"db", "data"} {
+		t.Run(string(receiver), func(t *testing.T) {
+			s := siteBeforeMove(t, withDatabase("{}"))
+			suspend := func(why string) { s.propose(store.Command{Operate: &store.Operate{Stack: receiver, Suspend: &why}}) }
+			s.withAgentPaused(func() {
+				s.beginMove(withDatabase(""), receiver, withDatabase(wasShopVolume))
+				suspend("maintenance")
+			})
+			s.changesEnd(changelog.RolledBack)
+			s.databaseRunsIn("shop", "shop")
+			suspend("")
+			must(t, s.manager.Retry(t.Context(), receiver, "ana"))
+			s.databaseRunsIn(receiver, receiver)
+			s.moveIsOver()
+		})
+	}
+}
+
+func TestDatabaseReturnsFromAPausedReceiverWithTheSuggestedCommand(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		giver    string
+		receiver swarm.StackName
+		command  string
+		returns  bool
+	}{
+		"new stack":       {withDatabase(""), "db", "gitswarm stop db", true},
+		"existing stack":  {"", "data", "gitswarm rollback data", true},
+		"retried instead": {"", "db", "gitswarm stop db", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := siteBeforeMove(t, withDatabase("{}"))
+			s.withAgentPaused(func() {
+				text := withDatabaseKeys(wasShopVolume, "command: [a], ")
+				s.beginMove(c.giver, c.receiver, strings.ReplaceAll(text, "monitor:", "failure_action: pause, monitor:"))
+				s.crashes(swarm.NewServiceID(c.receiver, "db"))
+			})
+			s.changesEnd(changelog.Failed)
+			load := func(digest swarm.Digest) (*swarm.Stack, error) { return s.manager.content(t.Context(), digest) }
+			problems := status.New(status.Read(s.config.Store.View(), s.manager.now(), load)).Problems
+			if !slices.ContainsFunc(problems, func(p status.Problem) bool {
+				return strings.HasPrefix(p.Text, "db is down") && p.Command == c.command
+			}) {
+				t.Fatalf("status shows %+v", problems)
+			}
+			if c.returns {
+				if c.receiver == "db" {
+					must(t, s.manager.SetStopped(t.Context(), "db", true, "ana"))
+				} else {
+					_, err := s.manager.Rollback(t.Context(), "data", "", "ana")
+					must(t, err)
+				}
+				s.databaseRunsIn("shop", "shop")
+				s.headExitsWith(status.CodeFailed)
+				must(t, s.manager.SetStopped(t.Context(), c.receiver, false, "ana"))
+			}
+			s.withAgentPaused(func() { s.crashing = "" })
+			must(t, s.manager.Retry(t.Context(), c.receiver, "ana"))
+			s.databaseRunsIn(c.receiver, c.receiver)
+			s.moveIsOver()
+			s.headExitsWith(status.CodeHealthy)
+		})
+	}
 }

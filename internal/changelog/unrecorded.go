@@ -17,7 +17,8 @@ func Unrecorded(before, after swarm.StackRecord, open []Part) (Kind, *Part) {
 	switch {
 	case after.Name == "":
 	case after.Removing:
-		begins := !before.Removing || before.Rollout.Handover.Failed && !after.Rollout.Handover.Failed
+		recovers := before.Rollout.Handover.Failed && !after.Rollout.Handover.Failed
+		begins := !before.Removing || recovers || resumes(before, after)
 		if part.Removes = true; begins && !covered(func(p Part) bool { return p.Removes }) {
 			return kindOfRemoval(after), part
 		}

@@ -40,6 +40,9 @@ func (s Snapshot) problemsOf(r swarm.StackRecord, stack Stack) []Problem {
 		problem.Subject = stack.Name
 		found = append(found, problem)
 	}
+	if stack.Sync == Paused && !r.IsStopped() {
+		found = append(found, s.pausedMoveProblems(r)...)
+	}
 	if r.AwaitsBuild() {
 		found = append(found, s.buildProblem(r))
 	}

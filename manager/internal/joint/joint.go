@@ -6,6 +6,7 @@
 package joint
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -102,10 +103,10 @@ func Decide(parts []*Part, cluster Cluster) map[swarm.StackName]*Verdict {
 		if p.Held() && p.Joint.Waits {
 			v.Hold, v.SkipsOrder = r.awaited(p).hold(p.Name), r.mustPrecede(p)
 		}
+		v.Joint.StalledBy, v.Joint.Withdrawn = r.stalledBy(p), IsWithdrawn(p.StackRecord)
 		if p.Joint.MayReturn() {
 			r.followReceivers(p, v)
 		}
-		v.Joint.StalledBy = r.stalledBy(p)
 		concerned := r.parts[p.Name] != nil && anyOf(r.active, p.scopes(Item{}))
 		if !concerned && !v.Joint.MayReturn() && !Vacates(p.StackRecord) {
 			v.Joint = swarm.Joint{}
@@ -266,25 +267,48 @@ func (r *round) followReceivers(giver *Part, v *Verdict) {
 	for _, s := range scopes {
 		receivers = append(receivers, r.members[s]...)
 	}
+	if i := slices.IndexFunc(receivers, (*Part).isPaused); i >= 0 {
+		if giver.Joint.StalledBy != "" || r.cluster.CanReturn(giver, receivers) {
+			v.Joint.StalledBy = receivers[i].Name
+		} else {
+			v.Joint.From = swarm.Rendered{}
+		}
+		return
+	}
 	overdue := make(map[*Part]bool)
 	for _, p := range receivers {
-		if overdue[p] = giver.Stopped && p.stalls() && r.cluster.Overdue(p); overdue[p] {
+		if overdue[p] = r.isOverdue(giver, p); overdue[p] {
 			worst = worst.worse(laggard{Failed, p.Name, "did not start in time"})
 		}
 	}
-	mustWithdraw := func(p *Part) bool { return p.mustWithdraw() || overdue[p] && p.Idle && !IsWithdrawn(p.StackRecord) }
-	goesOn := func(p *Part) bool { return p.Runs && !mustWithdraw(p) && !p.staysFailed() }
-	if worst.readiness < Blocked || slices.ContainsFunc(receivers, goesOn) {
-		return // it may yet succeed, or is still stopping
+	mustWithdraw := func(p *Part) bool {
+		abortable := (p.Idle || p.suspendsDataOf(giver)) && !IsWithdrawn(p.StackRecord)
+		return p.mustWithdraw() || overdue[p] && abortable
 	}
-	if slices.ContainsFunc(receivers, (*Part).staysFailed) || !r.cluster.CanReturn(giver, receivers) {
+	goesOn := func(p *Part) bool { return p.Runs && !mustWithdraw(p) && !p.rollbackFailed() }
+	switch {
+	case worst.readiness < Blocked || slices.ContainsFunc(receivers, goesOn): // it may yet succeed, or is still stopping
+	case slices.ContainsFunc(receivers, (*Part).rollbackFailed) || !r.cluster.CanReturn(giver, receivers):
 		v.Joint.From = swarm.Rendered{}
 		return
-	}
-	for _, p := range receivers {
-		r.verdicts[p.Name].Withdraws = mustWithdraw(p)
-	}
-	if !slices.ContainsFunc(receivers, mustWithdraw) {
+	case slices.ContainsFunc(receivers, mustWithdraw):
+		for _, p := range receivers {
+			r.verdicts[p.Name].Withdraws = mustWithdraw(p)
+		}
+	default:
 		v.Hold, v.ReturnsFrom = worst.hold(giver.Name), receivers
+		return
 	}
+	if worst.readiness == Failed { // a rollback of the paused receiver does not resume the change
+		v.Joint.StalledBy = cmp.Or(v.Joint.StalledBy, giver.Joint.StalledBy)
+	}
+}
+
+// isOverdue reports whether a giver has waited long enough for a receiver that no deadline of its own would end.
+func (r *round) isOverdue(giver, p *Part) bool {
+	suspended := p.suspendsDataOf(giver)
+	if suspended && p.Idle { // waiting cannot help
+		return true
+	}
+	return giver.Stopped && (suspended || p.stalls()) && r.cluster.Overdue(p)
 }

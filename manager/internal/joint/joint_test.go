@@ -5,6 +5,7 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -68,6 +69,16 @@ func (m *move) crash() {
 	m.db.Rollout.Phase, m.db.Quarantine = swarm.PhaseFailed, []swarm.Quarantined{{Content: "new"}}
 }
 
+func (m *move) pause() {
+	m.crash()
+	m.db.Rollout.Phase = swarm.PhasePaused
+}
+
+func (m *move) suspend() {
+	m.stall()
+	m.db.Suspended, m.db.Idle, m.db.Unserved, m.db.Rollout.To = "ana", false, m.db.Takes, m.db.Accepted
+}
+
 func (m *move) decide() string {
 	verdicts := Decide([]*Part{m.blog, m.db, m.shop}, m)
 	shop, db := verdicts["shop"], verdicts["db"]
@@ -85,6 +96,7 @@ func (m *move) decide() string {
 	say("first", shop.SkipsOrder)
 	say("returns", len(shop.ReturnsFrom) > 0)
 	say("done", len(shop.Joint.Commits) == 0)
+	say("paused", shop.Joint.StalledBy != "")
 	say("withdraws", db.Withdraws)
 	say("stalled", db.Joint.StalledBy != "")
 	return strings.Join(words, " ")
@@ -96,40 +108,47 @@ func TestVerdicts(t *testing.T) {
 		change func(*move)
 		want   string
 	}{
-		"all are prepared":   {func(*move) {}, ""},
-		"building":           {func(m *move) { has(m.db, swarm.ProblemBuilding) }, "held()"},
-		"build failed":       {func(m *move) { has(m.db, swarm.ProblemBuildFailed) }, "held(db) failed"},
-		"image missing":      {func(m *move) { has(m.db, swarm.ProblemWaiting) }, "held(db)"},
-		"pulling":            {func(m *move) { m.pulling = true }, "held()"},
-		"pull fails":         {func(m *move) { m.pulling, m.pullErr = true, io.EOF }, "held(db)"},
-		"expedited, pulling": {func(m *move) { m.shop.Gate, m.pulling = expedited, true }, "held()"},
-		"unapproved":         {func(m *move) { has(m.db, swarm.ProblemApproval) }, "held(db) blocked"},
-		"no capacity":        {func(m *move) { m.obstacle = "no memory" }, "held(db)"},
-		"receiver suspended": {func(m *move) { m.db.Suspended = "ana" }, "held(db) blocked"},
-		"sibling suspended":  {func(m *move) { m.blog.Suspended = "ana" }, ""},
-		"sibling refused":    {func(m *move) { has(m.blog, swarm.ProblemLoad) }, "held(blog) failed stalled"},
-		"other commit":       {func(m *move) { has(m.blog, swarm.ProblemLoad); m.blog.Joint.Commits[0] = "x" }, ""},
-		"network in use":     {func(m *move) { has(m.blog, swarm.ProblemWaiting); m.blog.Joint.Passive = true }, ""},
-		"both are held":      {func(m *move) { has(m.db, swarm.ProblemHeld); m.db.Joint.Waits = true }, ""},
-		"after receiver":     {func(m *move) { m.shop.After = []swarm.StackName{"db"} }, "first"},
-		"after sibling":      {func(m *move) { m.shop.After = []swarm.StackName{"blog"} }, ""},
-		"after domain":       {func(m *move) { m.shop.After, m.blog.Rollout.Handover.Peer = []swarm.StackName{"blog"}, "shop" }, "first"},
-		"expedited":          {func(m *move) { m.shop.Gate = expedited; has(m.blog, swarm.ProblemBuilding) }, ""},
-		"expedited too soon": {func(m *move) { m.shop.Gate = expedited; has(m.db, swarm.ProblemBuilding) }, "held()"},
-		"released":           {(*move).release, ""},
-		"receiver healthy":   {func(m *move) { m.release(); m.db.Healthy = m.db.Accepted }, "done"},
-		"sibling fails late": {func(m *move) { m.release(); has(m.blog, swarm.ProblemLoad) }, ""},
-		"receiver crashes":   {(*move).crash, "withdraws"},
-		"receiver stopping":  {func(m *move) { m.crash(); m.db.Joint.Withdrawn = true }, ""},
-		"receiver stopped":   {func(m *move) { m.crash(); m.db.Joint.Withdrawn, m.db.Runs = true, false }, "held(db) failed returns"},
-		"receiver retried":   {func(m *move) { m.crash(); m.db.Quarantine = nil }, ""},
-		"receiver paused":    {func(m *move) { m.crash(); m.db.Rollout.Phase = swarm.PhasePaused }, "done"},
-		"receiver's turn":    {func(m *move) { has(m.db, swarm.ProblemHeld); m.db.Rules.After = "blog" }, "held(db)"},
-		"receiver waits":     {func(m *move) { m.stall(); m.overdue = false }, ""},
-		"giver still runs":   {func(m *move) { m.stall(); m.shop.Stopped = false }, ""},
-		"receiver overdue":   {(*move).stall, "withdraws"},
-		"fix is overdue":     {func(m *move) { m.stall(); m.crash(); m.db.Idle = false; has(m.db, swarm.ProblemWaiting) }, "withdraws"},
-		"irreversible":       {func(m *move) { m.crash(); m.irreversible = true }, "done"},
+		"all are prepared":     {func(*move) {}, ""},
+		"building":             {func(m *move) { has(m.db, swarm.ProblemBuilding) }, "held()"},
+		"build failed":         {func(m *move) { has(m.db, swarm.ProblemBuildFailed) }, "held(db) failed"},
+		"image missing":        {func(m *move) { has(m.db, swarm.ProblemWaiting) }, "held(db)"},
+		"pulling":              {func(m *move) { m.pulling = true }, "held()"},
+		"pull fails":           {func(m *move) { m.pulling, m.pullErr = true, io.EOF }, "held(db)"},
+		"expedited, pulling":   {func(m *move) { m.shop.Gate, m.pulling = expedited, true }, "held()"},
+		"unapproved":           {func(m *move) { has(m.db, swarm.ProblemApproval) }, "held(db) blocked"},
+		"no capacity":          {func(m *move) { m.obstacle = "no memory" }, "held(db)"},
+		"receiver suspended":   {func(m *move) { m.db.Suspended = "ana" }, "held(db) blocked"},
+		"sibling suspended":    {func(m *move) { m.blog.Suspended = "ana" }, ""},
+		"sibling refused":      {func(m *move) { has(m.blog, swarm.ProblemLoad) }, "held(blog) failed stalled"},
+		"other commit":         {func(m *move) { has(m.blog, swarm.ProblemLoad); m.blog.Joint.Commits[0] = "x" }, ""},
+		"network in use":       {func(m *move) { has(m.blog, swarm.ProblemWaiting); m.blog.Joint.Passive = true }, ""},
+		"both are held":        {func(m *move) { has(m.db, swarm.ProblemHeld); m.db.Joint.Waits = true }, ""},
+		"after receiver":       {func(m *move) { m.shop.After = []swarm.StackName{"db"} }, "first"},
+		"after sibling":        {func(m *move) { m.shop.After = []swarm.StackName{"blog"} }, ""},
+		"after domain":         {func(m *move) { m.shop.After, m.blog.Rollout.Handover.Peer = []swarm.StackName{"blog"}, "shop" }, "first"},
+		"expedited":            {func(m *move) { m.shop.Gate = expedited; has(m.blog, swarm.ProblemBuilding) }, ""},
+		"expedited too soon":   {func(m *move) { m.shop.Gate = expedited; has(m.db, swarm.ProblemBuilding) }, "held()"},
+		"released":             {(*move).release, ""},
+		"receiver healthy":     {func(m *move) { m.release(); m.db.Healthy = m.db.Accepted }, "done"},
+		"sibling fails late":   {func(m *move) { m.release(); has(m.blog, swarm.ProblemLoad) }, ""},
+		"receiver crashes":     {(*move).crash, "withdraws"},
+		"receiver stopping":    {func(m *move) { m.crash(); m.db.Joint.Withdrawn = true }, ""},
+		"receiver stopped":     {func(m *move) { m.crash(); m.db.Joint.Withdrawn, m.db.Runs = true, false }, "held(db) failed returns"},
+		"receiver retried":     {func(m *move) { m.crash(); m.db.Quarantine = nil }, ""},
+		"receiver paused":      {(*move).pause, "paused"},
+		"paused, irreversible": {func(m *move) { m.pause(); m.irreversible = true }, "done"},
+		"paused and stopped":   {func(m *move) { m.pause(); m.db.Stop.At = time.Unix(1, 0) }, "withdraws"},
+		"suspended, idle":      {func(m *move) { m.suspend(); m.db.Idle, m.overdue = true, false }, "withdraws"},
+		"suspended, starting":  {func(m *move) { m.suspend(); m.overdue = false }, ""},
+		"suspended, overdue":   {(*move).suspend, "withdraws"},
+		"suspended, serving":   {func(m *move) { m.suspend(); m.db.Unserved = nil }, ""},
+		"suspended, pauses":    {func(m *move) { m.suspend(); m.db.Pauses = true }, ""},
+		"receiver's turn":      {func(m *move) { has(m.db, swarm.ProblemHeld); m.db.Rules.After = "blog" }, "held(db)"},
+		"receiver waits":       {func(m *move) { m.stall(); m.overdue = false }, ""},
+		"giver still runs":     {func(m *move) { m.stall(); m.shop.Stopped = false }, ""},
+		"receiver overdue":     {(*move).stall, "withdraws"},
+		"fix is overdue":       {func(m *move) { m.stall(); m.crash(); m.db.Idle = false; has(m.db, swarm.ProblemWaiting) }, "withdraws"},
+		"irreversible":         {func(m *move) { m.crash(); m.irreversible = true }, "done"},
 	} {
 		m := newMove()
 		test.change(m)

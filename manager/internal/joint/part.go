@@ -109,6 +109,9 @@ type Part struct {
 	Stopped bool // what it gave no longer runs
 	Idle    bool // its rollout is under way, but has started nothing, so no deadline of its own applies
 
+	Unserved []Item // the data that its accepted revision takes, and that has no healthy writer
+	Pauses   bool   // one of those writers has failure_action: pause
+
 	// Rules is what windows and after: hold it for. Stacks that are held themselves do not count.
 	Rules swarm.Hold
 	After []swarm.StackName // the stacks that it deploys after
@@ -168,14 +171,29 @@ func (p *Part) stalls() bool {
 
 // mustWithdraw reports whether the part has failed, and could restart its new services automatically.
 func (p *Part) mustWithdraw() bool {
-	firstDeployment := p.Rollout.Phase == swarm.PhaseFailed && p.Healthy.Content == ""
+	abandoned := p.Rollout.Phase == swarm.PhasePaused && p.IsStopped() // it has no revision to roll back to
+	firstDeployment := (p.Rollout.Phase == swarm.PhaseFailed || abandoned) && p.Healthy.Content == ""
 	ended := firstDeployment || p.Rollout.Phase == swarm.PhaseRolledBack
 	return ended && rolloutFailed(p.StackRecord) && !IsWithdrawn(p.StackRecord)
 }
 
-// staysFailed reports whether the part keeps its new containers after a failure.
-func (p *Part) staysFailed() bool {
-	return p.Rollout.Phase == swarm.PhasePaused || p.Rollout.Phase == swarm.PhaseFailed && p.Healthy.Content != ""
+// isPaused reports whether the part has failed, and keeps what it took until an operator decides.
+func (p *Part) isPaused() bool {
+	givesBack := p.mustWithdraw() || Vacates(p.StackRecord)
+	return p.Rollout.Phase == swarm.PhasePaused && rolloutFailed(p.StackRecord) && !givesBack
+}
+
+// rollbackFailed reports whether the part may keep containers of both revisions.
+func (p *Part) rollbackFailed() bool {
+	return p.Rollout.Phase == swarm.PhaseFailed && p.Healthy.Content != ""
+}
+
+// suspendsDataOf reports whether a suspension keeps the part from either serving a giver's data or failing.
+func (p *Part) suspendsDataOf(giver *Part) bool {
+	suspended := p.Suspended != "" && !p.IsStopped()
+	abortable := p.Rollout.To.Content == p.Accepted.Content || p.Rollout.Phase.Ended()
+	given := func(item Item) bool { return slices.Contains(giver.Gives, item) }
+	return suspended && abortable && (p.Idle || !p.Pauses) && slices.ContainsFunc(p.Unserved, given)
 }
 
 // rolloutFailed reports whether the accepted revision has failed, and has not been retried since.
@@ -194,5 +212,12 @@ func IsWithdrawn(r swarm.StackRecord) bool { return r.Joint.Withdrawn && isQuara
 // Vacates reports whether a stack must run nothing, because it gave back what it took over and has no
 // earlier revision. A retry or a commit ends that.
 func Vacates(r swarm.StackRecord) bool {
-	return IsWithdrawn(r) && r.Healthy.Content == "" && r.Rollout.Phase.Ended() && !r.Removing
+	return IsWithdrawn(r) && r.Healthy.Content == "" && !isRolling(r) && !r.Removing
+}
+
+// Aborts reports whether a stack must end its rollout, even if it is suspended, so that a giver can return.
+func Aborts(r swarm.StackRecord) bool { return IsWithdrawn(r) && isRolling(r) && !r.Removing }
+
+func isRolling(r swarm.StackRecord) bool {
+	return !r.Rollout.Phase.Ended() && r.Rollout.Phase != swarm.PhasePaused
 }
