@@ -3,9 +3,11 @@ package manager
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/manager/internal/guard"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/placement"
@@ -247,6 +249,48 @@ func (p *proposal) unclaimed(c *candidate) []swarm.VolumeID {
 		declares := func(other *candidate) bool { return ownership.Owns(other.stack, id) }
 		return slices.ContainsFunc(p.candidates, declares) || !hasData(p.view, id)
 	})
+}
+
+// droppedWith returns the volumes with data that a removed stack was about to take over, and that no stack
+// mounts any more. A giver that still waits mounts them, and asks for approval itself; a stopped one does not wait.
+func (r *renderer) droppedWith(ctx context.Context, p *proposal, removed swarm.StackRecord) (ids []swarm.VolumeID, err error) {
+	load := func(revision swarm.Rendered) *swarm.Stack {
+		stack, failure := r.content(ctx, revision.Content)
+		err = errors.Join(err, failure)
+		return stack
+	}
+	ids = promisedTo(removed)
+	if removed.Held() || removed.AwaitsBuild() { // external volumes have no transfer
+		for _, w := range guard.WritersOf(load(removed.Head)) {
+			ids = append(ids, ownership.Mounted(w.Stack, *w.Spec)...)
+		}
+	}
+	ids = slices.DeleteFunc(ids, func(id swarm.VolumeID) bool { return !hasData(p.view, id) })
+	if len(ids) == 0 {
+		return nil, err
+	}
+	users, replaced := []*swarm.Stack{load(removed.Accepted)}, make(map[swarm.StackName]bool) // see abandonedData
+	for _, c := range p.candidates {
+		users, replaced[c.found.Name] = append(users, c.stack), true
+	}
+	for _, record := range p.removed {
+		replaced[record.Name] = true
+	}
+	for record := range p.view.EachStack() {
+		if !record.Removing {
+			users = append(users, load(revisions.Base(*record)))
+		}
+		if !replaced[record.Name] {
+			users = append(users, load(record.Head))
+		}
+	}
+	for _, stack := range users {
+		for _, service := range cmp.Or(stack, &swarm.Stack{}).Services {
+			mounted := ownership.Mounted(stack.Name, service.Task)
+			ids = slices.DeleteFunc(ids, func(id swarm.VolumeID) bool { return slices.Contains(mounted, id) })
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(ids))), err
 }
 
 // declaredVolumes returns the names by which a stack, which may be nil, refers to volumes.

@@ -124,3 +124,29 @@ func TestDatabaseReturnsFromAPausedReceiverWithTheSuggestedCommand(t *testing.T)
 		})
 	}
 }
+
+func TestDeletingTheReceiverOfAStoppedGiverAsksAboutTheData(t *testing.T) {
+	t.Parallel()
+	unbuilt := func(volume string) string {
+		return strings.Replace(withDatabase(volume), "image: REGISTRY/web:1", "build: .", 1)
+	}
+	for name, receiver := range map[string]string{
+		"accepted": withDatabase(shopVolume), "building": unbuilt(wasShopVolume), "building, external": unbuilt(shopVolume),
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := siteBeforeMove(t, withDatabase("{}"))
+			must(t, s.manager.SetStopped(t.Context(), "shop", true, "ana"))
+			s.pushAndApprove(map[string]string{
+				"shop/compose.yaml": withDatabase(""), "db/compose.yaml": receiver, "db/Dockerfile": "FROM scratch\n",
+			})
+			s.pushAndSync(map[string]string{"db/compose.yaml": ""})
+			problem := s.record("db").Problem
+			if !asksAboutData(problem) {
+				t.Fatalf("db's problem is %+v", problem)
+			}
+			s.pushAndSync(map[string]string{"README": "unrelated"})
+			s.approve(problem.Plan)
+			s.until("db is removed", func(*store.View) bool { return s.record("db").Name == "" })
+		})
+	}
+}

@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -80,10 +81,19 @@ func (r *renderer) askForRemovals(ctx context.Context, p *proposal, why string) 
 		if err != nil {
 			return err
 		}
-		if stack == nil {
+		dropped, err := r.droppedWith(ctx, p, record)
+		if err != nil {
+			return err
+		}
+		if stack == nil && len(dropped) == 0 {
 			continue
 		}
+		stack = cmp.Or(stack, &swarm.Stack{})
 		risks := []swarm.Risk{{Code: swarm.RiskRemovedStack, Text: "this change removes stack " + string(record.Name)}}
+		for _, id := range dropped {
+			text := "no service would use the data in " + p.view.VolumeName(id).Shown()
+			risks = append(risks, swarm.Risk{Code: swarm.RiskDroppedTakeover, Data: string(id), Text: text})
+		}
 		abandoned, err := r.abandonedData(ctx, p, stack)
 		if err != nil {
 			return err
@@ -102,15 +112,23 @@ func (r *renderer) askForRemovals(ctx context.Context, p *proposal, why string) 
 }
 
 // collectRemoved adds to d the stacks that the commit removes, except those that were never
-// accepted.
+// accepted and leave no data behind.
 func (r *renderer) collectRemoved(ctx context.Context, view *store.View, p *proposal, d *policy.Deletions) error {
 	for _, record := range p.removed {
 		stack, err := r.content(ctx, record.Accepted.Content)
 		if err != nil {
 			return err
 		}
-		if stack == nil {
+		dropped, err := r.droppedWith(ctx, p, record)
+		if err != nil {
+			return err
+		}
+		if stack == nil && len(dropped) == 0 {
 			continue
+		}
+		stack = cmp.Or(stack, &swarm.Stack{})
+		for _, id := range dropped {
+			d.Data = append(d.Data, view.VolumeName(id).Shown())
 		}
 		d.Stacks = append(d.Stacks, record.Name)
 		d.Services = append(d.Services, servicesOf(record.Name, stack.WithoutPreStart().Services)...)
