@@ -150,3 +150,50 @@ func TestDeletingTheReceiverOfAStoppedGiverAsksAboutTheData(t *testing.T) {
 		})
 	}
 }
+
+func TestDatabaseOutlastsTheLossOfItsNodeDuringAMove(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		receiver swarm.StackName
+		deadline string
+		started  bool // the receiver has a task on the node
+	}{
+		"briefly":                   {"db", "1h", false},
+		"while the giver stops":     {"data", "2s", false},
+		"while the receiver starts": {"db", "2s", true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := siteBeforeMove(t, withDatabase("{}"))
+			s.join("spare")
+			s.withAgentPaused(func() {
+				s.beginMove(withDatabase(""), c.receiver, withDatabaseKeys(wasShopVolume, "x-gitswarm: {progress_deadline: "+c.deadline+"}, "))
+				s.offline = "n1"
+			})
+			if c.started {
+				stopped := store.TaskReport{Task: liveDatabases(s.config.Store.View())[0].ID, Status: swarm.TaskStatus{State: swarm.TaskStopped}}
+				s.propose(store.Command{ReportStatus: &store.ReportStatus{Tasks: []store.TaskReport{stopped}}})
+				s.until("the receiver has a task", func(v *store.View) bool { return len(liveDatabases(v)) > 0 })
+			}
+			s.withAgentPaused(func() {
+				s.observe = func(v *store.View) { // the successor of a lost task is live too, but has no node
+					placed := slices.DeleteFunc(liveDatabases(v), func(t swarm.Task) bool { return t.Node == "" })
+					if len(placed) > 1 || len(placed) == 1 && placed[0].Node != "n1" {
+						t.Errorf("the databases are %+v", placed)
+					}
+				}
+			})
+			s.set("n1", "", func(n *swarm.Node) { n.State = swarm.NodeDown })
+			s.lead()
+			want := c.receiver
+			if c.deadline == "1h" {
+				s.healthy("shop")
+			} else {
+				s.heldFor("shop", string(c.receiver))
+				want = "shop"
+			}
+			s.withAgentPaused(func() { s.offline = "" })
+			s.set("n1", "", func(n *swarm.Node) { n.State = swarm.NodeReady })
+			s.databaseRunsIn(want, want)
+		})
+	}
+}

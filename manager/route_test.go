@@ -73,6 +73,7 @@ type site struct {
 	observe  func(*store.View) // optional; sees each state that the agent acts on
 
 	unpullable swarm.Digest // tasks with this spec cannot be prepared
+	offline    swarm.NodeID // reports nothing
 }
 
 func newSite(t *testing.T) *site {
@@ -176,6 +177,9 @@ func (s *site) agentReport(state *store.Store) (report store.ReportStatus) {
 		s.observe(view)
 	}
 	for _, task := range view.AllTasks() {
+		if task.Node == s.offline {
+			continue
+		}
 		status := swarm.TaskStatus{State: obedient(task)}
 		status.Drained = status.State == swarm.TaskHealthy && task.Desired == swarm.DesiredDrain
 		if task.Reload != nil {

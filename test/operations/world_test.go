@@ -196,6 +196,9 @@ func (w *world) act(words []string) {
 	case "outage":
 		w.outageStep(first == "on")
 	case "restart-daemon":
+		if first == "DBNODE" {
+			first = w.databaseNode()
+		}
 		w.restartDaemon(first, second)
 	case "rehearse", "lose-site", "restore", "return-site":
 		w.siteStep(verb, first)
