@@ -197,3 +197,35 @@ func TestDatabaseOutlastsTheLossOfItsNodeDuringAMove(t *testing.T) {
 		})
 	}
 }
+
+func TestStackThatIsRemovedDuringItsRolloutKeepsItsSiteUp(t *testing.T) {
+	t.Parallel()
+	withApp := func(stack, app string) string { return strings.Replace(stack, "services:\n", "services:\n"+app, 1) }
+	app := strings.Replace(serviceWith("app", siteKeys), "monitor:", "order: start-first, monitor:", 1)
+	slow := strings.NewReplacer("0s", "1h", "restart:", "command: [b], restart:").Replace
+	for name, update := range map[string]string{
+		"site updated":     withApp(withDatabase("{}"), slow(app)),
+		"database renamed": withApp(strings.Replace(slow(withDatabaseKeys("{}", "")), "db: {", "sql: {", 1), app),
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := siteBeforeMove(t, withApp(withDatabase("{}"), app))
+			s.pushAndApprove(map[string]string{"shop/compose.yaml": update})
+			s.until("the update is monitored", func(v *store.View) bool {
+				return slices.ContainsFunc(v.Tasks("shop"), func(t swarm.Task) bool { return t.Rollout == 2 && t.Status.State == swarm.TaskHealthy })
+			})
+			s.withAgentPaused(func() {
+				s.observe = func(v *store.View) {
+					writers := slices.DeleteFunc(v.AllTasks(), func(t swarm.Task) bool { return !t.Exclusive || !t.Status.State.Live() })
+					if len(writers) > 1 {
+						t.Errorf("%s and %s are live at once", writers[0].ID, writers[1].ID)
+					}
+				}
+			})
+			s.requireSite()
+			s.pushAndApprove(map[string]string{"shop/compose.yaml": "", "next/compose.yaml": withApp(withDatabase(wasShopVolume), app)})
+			s.databaseRunsIn("next", "next")
+			s.siteIsAt("next/app")
+			s.moveIsOver()
+		})
+	}
+}

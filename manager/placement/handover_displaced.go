@@ -31,16 +31,27 @@ func displacedBy(receiver, giver *swarm.Stack) (names []string) {
 	return names
 }
 
-// mayLeaveInPart reports whether a removed stack runs only its healthy revision, and can get its data back.
-func mayLeaveInPart(r swarm.StackRecord) bool {
-	converged := r.Rollout.Phase == swarm.PhaseHealthy || r.Rollout.Phase == swarm.PhaseRolledBack
-	return converged && r.Leaves() && r.Joint.MayReturn()
+// mayLeaveInPart reports whether a removed stack can get its data back.
+func mayLeaveInPart(r swarm.StackRecord) bool { return r.Leaves() && r.Joint.MayReturn() }
+
+// updatedWriters returns the services that have a single-writer task of an unfinished rollout. The healthy
+// revision does not show which data they write.
+func updatedWriters(view *store.View, stack swarm.StackName, healthy *swarm.Stack) (names []string) {
+	for t := range view.EachTask(stack) {
+		old, _ := healthy.Service(t.Service.Name())
+		mayRun := t.Status.State.Live() || t.Desired <= swarm.DesiredRun
+		if t.Exclusive && t.Run == nil && t.Spec != old.Spec && mayRun {
+			names = append(names, t.Service.Name())
+		}
+	}
+	return names
 }
 
 // HasMadeWay reports whether a removed stack that still serves claims has nothing left that could write a
 // receiver's data. The reconciler does not start a service of such a stack once its last task is gone.
 func HasMadeWay(view *store.View, giver swarm.StackRecord, healthy, receiver *swarm.Stack) bool {
-	return mayLeaveInPart(giver) && giver.Rollout.Handover.Peer != "" && areGone(view, giver.Name, displacedBy(receiver, healthy))
+	displaced := append(displacedBy(receiver, healthy), updatedWriters(view, giver.Name, healthy)...)
+	return mayLeaveInPart(giver) && giver.Rollout.Handover.Peer != "" && areGone(view, giver.Name, displaced)
 }
 
 // areGone reports whether there are displaced services, and neither they nor a one-off command can still write.
@@ -62,6 +73,7 @@ func (h *handovers) stopsFirst(receiver swarm.StackRecord, next *swarm.Stack) (d
 		irreversible := own.Leaves() && !own.Joint.MayReturn() && areGone(h.view, own.Name, displaced)
 		return nil, irreversible || h.goesFirst(receiver, next)
 	}
+	displaced = append(displaced, updatedWriters(h.view, own.Name, h.stack.Healthy)...)
 	for _, peer := range h.changingPeers() { // the receiver may depend on them
 		displaced = append(displaced, displacedBy(h.next(peer), h.stack.Healthy)...)
 	}
