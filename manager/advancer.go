@@ -139,7 +139,8 @@ func (a *advancer) addObstacles(ctx context.Context, view *store.View, stack *re
 
 // mayBegin reports whether a stack's next step may begin to roll out its accepted revision, or retry it.
 func mayBegin(record swarm.StackRecord) bool {
-	failed := record.Rollout.Phase == swarm.PhaseFailed || record.Rollout.Phase == swarm.PhaseRolledBack
+	paused := record.Rollout.Phase == swarm.PhasePaused && record.Accepted.Content != record.Healthy.Content
+	failed := paused || record.Rollout.Phase == swarm.PhaseFailed || record.Rollout.Phase == swarm.PhaseRolledBack
 	quarantined := slices.ContainsFunc(record.Quarantine, func(q swarm.Quarantined) bool { return q.Content == record.Accepted.Content })
 	return placement.RolloutPending(record) || failed && !quarantined
 }

@@ -67,6 +67,14 @@ func TestDatabaseReturnsFromASuspendedReceiver(t *testing.T) {
 			s.withAgentPaused(func() {
 				s.beginMove(withDatabase(""), receiver, withDatabase(wasShopVolume))
 				suspend("maintenance")
+				s.observe = func(v *store.View) { // as in any update, shop may prepare a task while its old one stops
+					started := slices.DeleteFunc(liveDatabases(v), func(t swarm.Task) bool {
+						return t.Service == "shop/db" && t.Desired < swarm.DesiredRun
+					})
+					if len(started) > 1 {
+						t.Errorf("%s and %s run at once", started[0].ID, started[1].ID)
+					}
+				}
 			})
 			s.changesEnd(changelog.RolledBack)
 			s.databaseRunsIn("shop", "shop")
