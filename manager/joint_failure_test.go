@@ -72,11 +72,15 @@ func TestDatabaseReturnsFromASuspendedReceiver(t *testing.T) {
 						return t.Service == "shop/db" && t.Desired < swarm.DesiredRun
 					})
 					if len(started) > 1 {
-						t.Errorf("%s and %s run at once", started[0].ID, started[1].ID)
+						t.Errorf("two databases run at once: %+v", started)
 					}
 				}
 			})
 			s.changesEnd(changelog.RolledBack)
+			s.until("shop has rolled back", func(*store.View) bool {
+				shop := s.record("shop")
+				return shop.Rollout.To.Content == shop.Accepted.Content && shop.Rollout.Phase == swarm.PhaseHealthy
+			})
 			s.databaseRunsIn("shop", "shop")
 			suspend("")
 			must(t, s.manager.Retry(t.Context(), receiver, "ana"))
