@@ -17,7 +17,7 @@ type Joint struct {
 
 	// Withdrawn means that the stack failed with what it took over, and has given it back.
 	Withdrawn bool `cbor:"6,keyasint,omitempty"`
-	// StalledBy is the stack whose failure keeps this one's rollout from beginning.
+	// StalledBy is the stack whose failure keeps this one's rollout from beginning, or its paused receiver.
 	StalledBy StackName `cbor:"7,keyasint,omitempty"`
 }
 
