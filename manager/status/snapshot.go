@@ -169,7 +169,7 @@ func syncOf(r swarm.StackRecord, source swarm.Source) Sync {
 		return Waiting
 	case current && r.Rollout.Phase == swarm.PhasePaused:
 		return Paused
-	case current && r.Rollout.Phase == swarm.PhaseFailed:
+	case current && r.Rollout.Phase == swarm.PhaseFailed, r.Removing && r.Rollout.Handover.Failed:
 		return Failed
 	case r.Removing, r.Rollout.Phase == swarm.PhaseProgressing, r.Rollout.Phase == swarm.PhaseRollingBack:
 		return Rolling

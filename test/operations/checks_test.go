@@ -98,7 +98,7 @@ func (w *world) isUnchanged(stack string) bool {
 // checkProgress verifies that a rollout or removal that has begun also ends: nothing is changed until the change can work.
 func (w *world) checkProgress() {
 	stuck := func(st api.Stack) bool {
-		begun := st.Removing || st.Rollout != nil && st.Rollout.Phase == "progressing"
+		begun := w.isLeaving(st) || st.Rollout != nil && st.Rollout.Phase == "progressing"
 		waits := w.awaitsCanary(st.Name) || st.Removing && w.gaveToCanary(st.Name)
 		return begun && st.Stopped == nil && st.Suspended == "" && !waits
 	}
@@ -108,6 +108,17 @@ func (w *world) checkProgress() {
 	} else if w.applies("progress", w.skipInOutage(), w.skipUnlessPlaceable()) && !w.eventually(moves) {
 		w.fail("progress", "the rollout or removal of %s does not end", w.status.Stacks[slices.IndexFunc(w.status.Stacks, stuck)].Name)
 	}
+}
+
+// isLeaving reports whether the removal of a stack is in progress. It has ended if status reports it as
+// failed, and refers to a receiver of its domains or ports that could not be deployed.
+func (o observation) isLeaving(st api.Stack) bool {
+	blamesReceiver := slices.ContainsFunc(o.status.Problems, func(p api.Problem) bool {
+		receiver := o.stack(strings.TrimPrefix(p.Command, "gitswarm status "))
+		undeployed := slices.Contains(list("rolled-back, failed, refused, build-failed"), string(receiver.Sync))
+		return p.Subject == st.Name && receiver.Name != st.Name && undeployed
+	})
+	return st.Removing && !(st.Sync == "failed" && blamesReceiver)
 }
 
 // awaitsCanary reports whether a stack has a canary, or tells the user that a move waits for a stack with one.

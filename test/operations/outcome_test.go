@@ -83,7 +83,7 @@ func (w *world) skipUnlessFollowed(p *push) exemption {
 func (o observation) isWorking() bool {
 	return slices.ContainsFunc(o.status.Stacks, func(st api.Stack) bool {
 		rolling := st.Rollout != nil && st.Rollout.Over == nil
-		return rolling || st.Removing || st.Sync == "rolling" || st.Sync == "building" || problemKind(st) == "waiting"
+		return rolling || o.isLeaving(st) || st.Sync == "rolling" || st.Sync == "building" || problemKind(st) == "waiting"
 	})
 }
 

@@ -397,7 +397,7 @@ func (w *world) quietPeriod(asBefore bool) time.Duration {
 	}
 	for _, st := range w.status.Stacks {
 		switch {
-		case (st.Sync == "rolling" || st.Sync == "building" || st.Removing) && !w.inCanary(st.Name) && !asBefore:
+		case (st.Sync == "rolling" || st.Sync == "building" || w.isLeaving(st)) && !w.inCanary(st.Name) && !asBefore:
 			return w.pace.busy
 		case st.Sync == "failed" || asBefore:
 		case st.Runtime == "degraded" || st.Runtime == "down" || st.Runtime == "unknown" && len(st.Services) > 0,
