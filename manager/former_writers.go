@@ -50,20 +50,10 @@ func (s *clusterState) formerWriters(ctx context.Context, view *store.View, stac
 		if record.Name == stack.Record.Name || !removal && !unknown && !changes(record.Head) && !changes(record.Accepted) {
 			continue
 		}
-		leaving, err := s.leavingWriters(ctx, *record, removal || unknown && !changes(record.Accepted))
+		leaving, err := s.leavingWriters(ctx, view, *record, removal || unknown && !changes(record.Accepted))
 		if err != nil {
 			return nil, err
 		}
-		healthy, err := s.content(ctx, record.Healthy.Content)
-		if err != nil {
-			return nil, err
-		}
-		leaving = slices.DeleteFunc(leaving, func(w guard.Writer) bool { return isRetired(view, *record, healthy, w.Service) })
-		superseded, err := s.supersededWriters(ctx, view, *record, healthy)
-		if err != nil {
-			return nil, err
-		}
-		leaving = append(leaving, superseded...)
 		for _, w := range added {
 			for _, former := range leaving {
 				_, sameDatabase := w.Conflict(former.Writer, w.Service.DataPaths())
@@ -97,12 +87,12 @@ func (s *clusterState) stayingRivals(ctx context.Context, view *store.View, reco
 	return reasons, err
 }
 
-// leavingWriters returns the writers of a stack's healthy revision with only the mounts whose data its
-// newest commit or its accepted revision no longer writes.
-func (s *clusterState) leavingWriters(ctx context.Context, record swarm.StackRecord, removal bool) ([]guard.Writer, error) {
-	healthy, err := s.content(ctx, record.Healthy.Content)
+// leavingWriters returns a stack's possible writers with only the mounts whose data its newest commit or
+// its accepted revision no longer writes.
+func (s *clusterState) leavingWriters(ctx context.Context, view *store.View, record swarm.StackRecord, removal bool) ([]guard.Writer, error) {
+	writers, err := s.possibleWriters(ctx, view, record)
 	if err != nil || removal {
-		return guard.WritersOf(healthy), err
+		return guard.WritersOf(writers), err
 	}
 	var leaving []guard.Writer
 	for _, content := range slices.Compact([]swarm.Digest{record.Head.Content, record.Accepted.Content}) {
@@ -111,24 +101,29 @@ func (s *clusterState) leavingWriters(ctx context.Context, record swarm.StackRec
 			return nil, err
 		}
 		if next != nil {
-			leaving = append(leaving, guard.AbandonedWriters(healthy, next)...)
+			leaving = append(leaving, guard.AbandonedWriters(writers, next)...)
 		}
 	}
 	return leaving, nil
 }
 
-// supersededWriters returns the writers that still run from a stack's superseded rollouts, with only
-// the mounts whose data its accepted revision does not write.
-func (s *clusterState) supersededWriters(ctx context.Context, view *store.View, record swarm.StackRecord, healthy *swarm.Stack) ([]guard.Writer, error) {
-	accepted, err := s.content(ctx, record.Accepted.Content)
+// possibleWriters returns the writers of a stack's healthy revision, which a rollback would start, and
+// those that run from an unfinished or superseded rollout. A service can therefore be listed twice.
+func (s *clusterState) possibleWriters(ctx context.Context, view *store.View, record swarm.StackRecord) (*swarm.Stack, error) {
+	healthy, err := s.content(ctx, record.Healthy.Content)
 	if err != nil {
 		return nil, err
 	}
-	running := &swarm.Stack{Name: record.Name}
+	writers := &swarm.Stack{Name: record.Name}
+	for _, w := range guard.WritersOf(healthy) {
+		if !isRetired(view, record, healthy, w.Service) {
+			writers.Services = append(writers.Services, *w.Service)
+		}
+	}
 	for _, task := range view.Tasks(record.Name) {
 		old, _ := healthy.Service(task.Service.Name())
-		next, _ := accepted.Service(task.Service.Name())
-		if !task.Exclusive || task.Run != nil || !task.Status.State.Live() || task.Spec == old.Spec || task.Spec == next.Spec {
+		writes := task.Exclusive && task.Run == nil && task.Status.State.Live()
+		if !writes || task.Spec == old.Spec {
 			continue
 		}
 		service := swarm.Service{Name: task.Service.Name(), Replicas: 1}
@@ -139,7 +134,7 @@ func (s *clusterState) supersededWriters(ctx context.Context, view *store.View, 
 		if err != nil {
 			return nil, err
 		}
-		running.Services = append(running.Services, service)
+		writers.Services = append(writers.Services, service)
 	}
-	return guard.AbandonedWriters(running, accepted), nil
+	return writers, nil
 }
