@@ -149,7 +149,7 @@ func (r *renderer) write(ctx context.Context, p *proposal, command store.Command
 		for i, s := range accept.Stacks {
 			if s.Problem != nil {
 				older := *s.Problem
-				older.Risks, older.Promised, older.Superseded = nil, nil, false
+				older.Risks, older.Promised, older.PendingMounts, older.Superseded = nil, nil, nil, false
 				accept.Stacks[i].Problem = &older
 			}
 		}

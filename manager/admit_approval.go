@@ -241,7 +241,7 @@ func (p *proposal) checkPendingPlan() {
 			shown = []swarm.Risk{{Code: swarm.RiskUpgrade, Text: "the change has been waiting since before an upgrade"}}
 		}
 		problem := withRisks(nil, record.Name, "", slices.Concat(approval.Added(shown, found[record.Name]), shown)...)
-		problem.Promised = promisedTo(record)
+		inheritTakeovers(problem, record)
 		members = append(members, member{record.Name, head.Content, problem})
 		p.successor = append(p.successor, revisions.Update(record, head, problem))
 	}

@@ -84,7 +84,7 @@ func (r *renderer) supersededBy(ctx context.Context, p *proposal) (planSet, erro
 	return plans, nil
 }
 
-// alteredStacks returns the stacks about which a judged proposal says something new.
+// alteredStacks returns the stacks whose verdict a judged proposal changes.
 func (p *proposal) alteredStacks() map[swarm.StackName]bool {
 	altered := maps.Clone(p.renamed)
 	for _, c := range p.candidates {
@@ -100,7 +100,7 @@ func (p *proposal) alteredStacks() map[swarm.StackName]bool {
 }
 
 // remainsPossible reports whether admission would refuse no part of a pending plan after a proposal. Risks
-// are left to the approval, because a node that is slow to answer must not change a plan's ID.
+// are left to the approval, because a node that is slow to respond must not change a plan's ID.
 func (r *renderer) remainsPossible(ctx context.Context, plan string, after *proposal) (bool, error) {
 	p, err := r.proposalOf(ctx, store.Command{Operate: &store.Operate{Approve: plan}}, consent{by: byPendingPlan})
 	if errors.Is(err, store.ErrNotFound) { // it has just been approved
@@ -124,9 +124,9 @@ func (r *renderer) remainsPossible(ctx context.Context, plan string, after *prop
 func (p *proposal) withdrawals() (updates []store.AcceptStack) {
 	for _, name := range slices.Sorted(maps.Keys(p.renamed)) {
 		if record, _ := p.view.Stack(name); p.renamed[name] && p.superseded[pendingPlan(record)] {
-			updates = append(updates, revisions.Update(record, record.Head, &swarm.Problem{
-				Kind: swarm.ProblemWaiting, Text: "a later commit renames the stack", Superseded: true, Promised: promisedTo(record),
-			}))
+			problem := &swarm.Problem{Kind: swarm.ProblemWaiting, Text: "a later commit renames the stack", Superseded: true}
+			inheritTakeovers(problem, record)
+			updates = append(updates, revisions.Update(record, record.Head, problem))
 		}
 	}
 	return updates

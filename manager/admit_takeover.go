@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -14,9 +15,27 @@ import (
 // The risks of a stack that gives up data depend on whether another stack takes it over. While the giver
 // waits, a commit that changes only the receiver can therefore make it necessary to judge the giver again.
 
-// A mountKey identifies data and the path at which it is written. It is a hash, because a host path may
-// contain a secret value. A refused commit keeps those of its predecessor in swarm.Problem.Promised.
-type mountKey = swarm.VolumeID
+// A mountKey identifies data and the path at which it is written; see swarm.Problem.PendingMounts.
+type mountKey = swarm.Digest
+
+// inheritTakeovers passes what a stack has yet to take over on to the problem that replaces its current one.
+func inheritTakeovers(problem *swarm.Problem, record swarm.StackRecord) {
+	problem.Promised, problem.PendingMounts = promisedTo(record), storedMounts(record)
+}
+
+func storedMounts(record swarm.StackRecord) []mountKey {
+	return cmp.Or(record.Problem, &swarm.Problem{}).PendingMounts
+}
+
+// keepTakeovers records in a blocked candidate's problem what its earlier commits have yet to take over.
+func (p *proposal) keepTakeovers(c *candidate) {
+	mounts := storedMounts(p.predecessor(c))
+	replacesReceiver := len(c.record.Joint.Commits) > 0 && c.record.Head.Content != ""
+	if c.stack == nil && replacesReceiver {
+		mounts = slices.Concat(mounts, extraMounts(cmp.Or(c.pending, c.accepted), c.healthy))
+	}
+	c.problem.Promised, c.problem.PendingMounts = p.promised(c), slices.Compact(slices.Sorted(slices.Values(mounts)))
+}
 
 // extraMounts returns what one revision writes and another does not. Either may be nil.
 func extraMounts(with, without *swarm.Stack) (keys []mountKey) {
@@ -37,27 +56,32 @@ func extraMounts(with, without *swarm.Stack) (keys []mountKey) {
 }
 
 // pendingMounts returns what a stack's newest readable commit has yet to take over.
-func (r *renderer) pendingMounts(ctx context.Context, record swarm.StackRecord) []mountKey {
+func (r *renderer) pendingMounts(ctx context.Context, record swarm.StackRecord) ([]mountKey, error) {
 	if record.Head.Content == "" {
-		return promisedTo(record)
+		return storedMounts(record), nil
 	}
-	head, _ := r.content(ctx, record.Head.Content) // a new commit must be able to replace one that is lost
-	healthy, _ := r.content(ctx, record.Healthy.Content)
-	return extraMounts(head, healthy)
+	head, errHead := r.content(ctx, record.Head.Content)
+	healthy, errHealthy := r.content(ctx, record.Healthy.Content)
+	return extraMounts(head, healthy), errors.Join(errHead, errHealthy)
 }
 
 // changedTakeovers returns the mounts that gain and that lose their receiver with a judged proposal.
-func (r *renderer) changedTakeovers(ctx context.Context, p *proposal) (gained, lost map[mountKey]bool) {
+func (r *renderer) changedTakeovers(ctx context.Context, p *proposal) (gained, lost map[mountKey]bool, err error) {
 	gained, lost = make(map[mountKey]bool), make(map[mountKey]bool)
 	for _, key := range p.contested { // the other writer may be a giver that waits for approval
 		gained[key] = true
 	}
 	var before, after []mountKey
+	pendingOf := func(record swarm.StackRecord) []mountKey {
+		keys, failed := r.pendingMounts(ctx, record)
+		err = errors.Join(err, failed)
+		return keys
+	}
 	for _, c := range p.candidates {
 		if c.stack == nil { // givers wait for its fix
 			continue
 		}
-		pending := r.pendingMounts(ctx, p.predecessor(c))
+		pending := pendingOf(p.predecessor(c))
 		before = append(before, pending...)
 		for _, key := range extraMounts(c.stack, c.healthy) {
 			after = append(after, key)
@@ -68,11 +92,11 @@ func (r *renderer) changedTakeovers(ctx context.Context, p *proposal) (gained, l
 	}
 	for _, record := range p.removed {
 		if repeated := p.stands(record) && record.Head.Content == ""; !repeated {
-			before = append(before, r.pendingMounts(ctx, record)...)
+			before = append(before, pendingOf(record)...)
 		}
 	}
 	for _, kept := range p.keptStacks {
-		before = append(before, r.pendingMounts(ctx, kept.record)...)
+		before = append(before, pendingOf(kept.record)...)
 	}
 	for _, key := range before {
 		lost[key] = true
@@ -80,15 +104,17 @@ func (r *renderer) changedTakeovers(ctx context.Context, p *proposal) (gained, l
 	for _, key := range after {
 		delete(lost, key)
 	}
-	return gained, lost
+	return gained, lost, err
 }
 
 // outdatedGivers returns the admissions of waiting stacks whose data a proposal leaves without its receiver.
 // A plan that is not approved yet is also outdated if the data gains one.
 func (r *renderer) outdatedGivers(ctx context.Context, p *proposal) (planSet, error) {
 	outdated := planSet{}
-	gained, lost := r.changedTakeovers(ctx, p)
-	if len(gained)+len(lost) == 0 {
+	gained, lost, errReceivers := r.changedTakeovers(ctx, p)
+	if errReceivers != nil { // a new commit must be able to replace content that is lost
+		r.log.Warn("cannot read a pending takeover; checking all waiting givers again", "source", p.source.ID, "err", errReceivers)
+	} else if len(gained)+len(lost) == 0 {
 		return outdated, nil
 	}
 	for record := range p.view.EachStack() {
@@ -98,7 +124,7 @@ func (r *renderer) outdatedGivers(ctx context.Context, p *proposal) (planSet, er
 		}
 		base, errBase := r.content(ctx, revisions.Base(*record).Content)
 		head, errHead := r.content(ctx, record.Head.Content)
-		changed := func(key mountKey) bool { return lost[key] || gained[key] && p.stands(*record) }
+		changed := func(key mountKey) bool { return errReceivers != nil || lost[key] || gained[key] && p.stands(*record) }
 		unreadable := errors.Join(errBase, errHead) != nil // loading it again repairs or reports that
 		if unreadable || slices.ContainsFunc(extraMounts(base, head), changed) {
 			outdated[id] = true

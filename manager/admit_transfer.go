@@ -223,15 +223,11 @@ func promisedTo(record swarm.StackRecord) (ids []swarm.VolumeID) {
 }
 
 // promised returns the volumes that were promised to a candidate under this or its former name.
-// For a refused one, it adds the mountKey of everything that it was about to take over.
 func (p *proposal) promised(c *candidate) []swarm.VolumeID {
 	if c.stored {
 		return nil
 	}
 	ids := promisedTo(p.predecessor(c))
-	if c.stack == nil && len(c.record.Joint.Commits) > 0 && c.record.Head.Content != "" {
-		ids = append(ids, extraMounts(cmp.Or(c.pending, c.accepted), c.healthy)...)
-	}
 	return slices.Compact(slices.Sorted(slices.Values(ids)))
 }
 

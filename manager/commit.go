@@ -247,7 +247,7 @@ func (c *commit) acceptance(source swarm.Source, seen, now time.Time) (*store.Ac
 	accept := &store.AcceptStacks{Source: source.ID, Status: c.status(source, seen, now)}
 	for _, candidate := range c.candidates {
 		if candidate.problem != nil {
-			candidate.problem.Promised = c.promised(candidate)
+			c.keepTakeovers(candidate)
 		}
 		if stack, changed := candidate.acceptance(now); changed {
 			accept.Stacks = append(accept.Stacks, stack)

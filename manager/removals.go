@@ -105,7 +105,8 @@ func (r *renderer) askForRemovals(ctx context.Context, p *proposal, why string) 
 			risks = append(risks, swarm.Risk{Code: swarm.RiskDeletedKeys, Text: "its keys in the key-value store would be deleted after 7 days"})
 		}
 		problem := withRisks(nil, record.Name, "", risks...)
-		problem.Text, problem.Promised = why+"; ", promisedTo(record)
+		problem.Text = why + "; "
+		inheritTakeovers(problem, record)
 		p.asked[record.Name] = problem
 	}
 	return nil

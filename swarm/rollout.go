@@ -105,6 +105,9 @@ type Problem struct {
 	// Promised are the volumes that other stacks have given up for an earlier commit of this stack, which was
 	// admitted and never deployed. Each blocked commit passes them on to the next.
 	Promised []VolumeID `cbor:"365,keyasint,omitempty" json:",omitempty"`
+	// PendingMounts identifies the mounts that such a commit was about to take over when a refused one replaced
+	// it. They are hashed, because a host path may contain a secret value.
+	PendingMounts []Digest `cbor:"367,keyasint,omitempty" json:",omitempty"`
 	// Superseded is set if the commit will never be deployed, because a later one renames the stack.
 	Superseded bool `cbor:"366,keyasint,omitempty" json:",omitempty"`
 

@@ -351,8 +351,9 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[row]("Segment"):                            swarm.ChangeLevel,
 		fieldOf[swarm.ClusterSettings]("HistoryRetention"): swarm.ChangeLevel,
 
-		fieldOf[swarm.Problem]("Promised"):   swarm.ChangeLevel,
-		fieldOf[swarm.Problem]("Superseded"): swarm.ChangeLevel,
+		fieldOf[swarm.Problem]("PendingMounts"): swarm.ChangeLevel,
+		fieldOf[swarm.Problem]("Promised"):      swarm.ChangeLevel,
+		fieldOf[swarm.Problem]("Superseded"):    swarm.ChangeLevel,
 
 		fieldOf[Command]("Change"):       swarm.ChangeLevel,
 		fieldOf[Command]("SettleChange"): swarm.ChangeLevel,
