@@ -29,6 +29,8 @@ type proposal struct {
 
 	removedContents []*swarm.Stack // of those stacks; nil for one that was never accepted
 
+	released []swarm.StackRecord // the stacks whose held removal it begins
+
 	// These describe a proposal from files.
 	source   swarm.Source // zero if removals need no approval
 	revision swarm.Revision
@@ -52,8 +54,8 @@ type proposal struct {
 	contested  []mountKey    // of candidates that are refused because of another writer
 
 	asked     map[swarm.StackName]*swarm.Problem // the approval that each removed stack waits for
-	approved  []swarm.Risk                       // by the ID that came with a repeated request
-	successor []store.AcceptStack                // replaces a pending plan that has new risks
+	approved  []swarm.Risk                       // by the ID that came with the request
+	successor []store.AcceptStack                // replaces a pending plan or an admission that has new risks
 }
 
 // A check is one step of admission. It records its verdict in the proposal, and returns an error only

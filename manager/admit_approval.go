@@ -37,6 +37,7 @@ const (
 	byPendingPlan              // the proposal is the approval of such a commit
 	bySwitch                   // `approve` repeats a rollback or retry
 	byFlag                     // the user repeats an apply with --approve
+	byAdmission                // a stored revision has waited since it was admitted
 )
 
 // withRisks adds risks to a stack's request for approval, which may be nil. The alternative explains how to
@@ -131,7 +132,10 @@ func approveFlag(plan string) string { return "the same command with " + errtext
 
 // requireApproval turns the risks of a proposal into plans, unless the request has approved exactly those.
 func (*renderer) requireApproval(_ context.Context, p *proposal) error {
+	p.honorAdmissions()
 	switch p.consent.by {
+	case byAdmission:
+		p.reopenAdmissions()
 	case byWaiting:
 		p.offerPlans()
 	case byPendingPlan:
@@ -230,6 +234,10 @@ func (p *proposal) checkPendingPlan() {
 	records := awaiting(p.view, p.consent.plan)
 	hasNewRisk := func(r swarm.StackRecord) bool { return !approval.Covers(r.Problem, found[r.Name]) }
 	if p.refused() || !slices.ContainsFunc(records, hasNewRisk) {
+		for _, record := range records { // a plan of an earlier release has stored no risks
+			shown := risksOf(record.Problem)
+			p.approved = append(append(p.approved, shown...), approval.Added(shown, found[record.Name])...)
+		}
 		return
 	}
 	var members []member

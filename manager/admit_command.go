@@ -73,6 +73,9 @@ func (r *renderer) proposalOf(ctx context.Context, command store.Command, given 
 		if isLeaving(now) && !isLeaving(old) && old.Accepted.Content != "" && old.Preview == nil {
 			p.removed = append(p.removed, old)
 		}
+		if now.Removing && old.Held() && old.Admission != nil {
+			p.released = append(p.released, old)
+		}
 		if now.Removing {
 			continue
 		}

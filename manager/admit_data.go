@@ -20,7 +20,7 @@ type measurer interface {
 }
 
 // lookTimeout bounds how long a node is asked whether a volume holds data. One
-// that does not answer may hold some.
+// that does not respond may hold some.
 const lookTimeout = 3 * time.Second
 
 // guardedCluster returns the cluster as the guard sees it. A later failure to read it is added to failed.
@@ -41,11 +41,12 @@ func (r *renderer) guardedCluster(ctx context.Context, p *proposal, failed *erro
 
 // guardedChange returns a candidate that proceeds as the guard sees it.
 func (p *proposal) guardedChange(c *candidate) guard.Change {
-	switches := p.consent.by == bySwitch
+	switches, resumed := p.consent.by == bySwitch, p.resumes(c)
 	return guard.Change{
 		Stack: c.found.Name, Former: c.formerName(), Before: c.before, Healthy: c.healthy, Next: c.stack,
 		WorkTree: cmp.Or(c.record.Applied, &swarm.Applied{}).Dir,
-		New:      !c.stored && c.record.Accepted.Content == "",
+		New:      (!c.stored || resumed) && c.record.Accepted.Content == "",
+		Resumed:  resumed,
 		Switch:   switches, Rollback: switches && c.head.Revision != c.record.Head.Revision,
 	}
 }
@@ -55,7 +56,7 @@ func (r *renderer) guardData(ctx context.Context, p *proposal) (failed error) {
 	cluster := r.guardedCluster(ctx, p, &failed)
 	for _, c := range p.candidates {
 		admitted := c.approved || c.approvedBeforeBuild() || c.stored && !c.changes
-		if !c.proceeds() || c.preview || admitted {
+		if !c.proceeds() || c.preview || admitted && !p.resumes(c) {
 			continue
 		}
 		// A volume that is empty now may be in use by the time that a postponed change is deployed.
@@ -66,7 +67,10 @@ func (r *renderer) guardData(ctx context.Context, p *proposal) (failed error) {
 			return err
 		}
 		change := p.guardedChange(c)
-		change.Running, change.Mounted, change.Dropped = c.withoutTakenDown(c.running(p.view)), mounted, p.unclaimed(c)
+		change.Running, change.Mounted = c.withoutTakenDown(c.running(p.view)), mounted
+		if !change.Resumed { // only a later commit can drop a takeover
+			change.Dropped = p.unclaimed(c)
+		}
 		for _, question := range slices.Backward(cluster.CheckData(change)) {
 			c.ask(question.Alternative, question.Risk)
 		}

@@ -65,7 +65,7 @@ func awaiting(view *store.View, plan string) (records []swarm.StackRecord) {
 }
 
 // stalePlan returns the error for a plan that is not pending. If the records of recent changes have it, the
-// error says what has changed since.
+// error describes what has changed since.
 func stalePlan(view *store.View, plan string) error {
 	shown := make(map[swarm.StackName]approval.Member)
 	for change := range view.RecentChanges() {

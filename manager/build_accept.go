@@ -2,6 +2,7 @@ package manager
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -38,7 +39,10 @@ func (l *leader) acceptBuilt(ctx context.Context, record swarm.StackRecord) erro
 	}
 	accept, err := r.acceptanceOf(ctx, record, head)
 	if err == nil {
-		err = r.admitUpdate(ctx, "", accept)
+		err = r.resume(ctx, accept)
+	}
+	if errors.Is(err, errNewRisk) {
+		return nil
 	}
 	if problem := problemOf(err, record.Name); problem != nil { // policy has changed during the build
 		err = r.admitUpdate(ctx, "", revisions.Update(record, withContent(head, swarm.Rendered{}), problem))

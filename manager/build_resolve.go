@@ -127,7 +127,7 @@ func isNewCommit(record swarm.StackRecord) bool {
 }
 
 // approvedBeforeBuild reports whether the candidate is the revision that the stack's builds were
-// started for. Builds start after all approvals, so none is needed again.
+// started for. Builds start after all approvals, so only a new risk needs another.
 func (c *candidate) approvedBeforeBuild() bool { return c.touch == touchNo && c.record.AwaitsBuild() }
 
 // holdUpgradedBuild keeps an upgrade from building a stack that an earlier version of gitswarm did

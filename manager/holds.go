@@ -66,6 +66,7 @@ func (c windowCache) next(rules *swarm.DeployRules, now time.Time) time.Time {
 
 // checkHeld updates the given stacks and forgets those that are not held.
 func (a *accepter) checkHeld(ctx context.Context, held map[swarm.StackName]bool, opens windowCache, verdicts map[stackVersion]*joint.Verdict) {
+	var together []swarm.StackRecord
 	for _, name := range slices.Sorted(maps.Keys(held)) {
 		view := a.store.View()
 		record, _ := view.Stack(name)
@@ -90,9 +91,35 @@ func (a *accepter) checkHeld(ctx context.Context, held map[swarm.StackName]bool,
 		rules := source.Status.Rules
 		environment := holds.Environment{Rules: rules, Opens: opens.next(rules, a.now()), Stack: view.Stack}
 		problem := holdOf(record, environment, cmp.Or(verdict, &joint.Verdict{}))
-		if err := a.updateHold(ctx, record, problem); !errors.Is(err, store.ErrStale) { // its change brings it back
-			controller.Report(ctx, string(name), err)
+		if problem == nil && len(record.Joint.Commits) > 0 {
+			together = append(together, record)
+		} else {
+			reportHold(ctx, name, a.updateHold(ctx, record, problem))
 		}
+	}
+	a.releaseTogether(ctx, together)
+}
+
+func reportHold(ctx context.Context, name swarm.StackName, err error) {
+	if !errors.Is(err, store.ErrStale) { // its change brings it back
+		controller.Report(ctx, string(name), err)
+	}
+}
+
+// releaseTogether releases parts of joint changes. If one has a new risk, the verdicts of the others are
+// outdated: a giver must not stop for a receiver that needs approval.
+func (a *accepter) releaseTogether(ctx context.Context, records []swarm.StackRecord) {
+	for _, record := range records {
+		update, err := a.releaseOf(ctx, record)
+		if err == nil {
+			_, err = a.recheck(ctx, update)
+		}
+		if errors.Is(err, store.ErrStale) { // the release reports any other error
+			return
+		}
+	}
+	for _, record := range records {
+		reportHold(ctx, record.Name, a.updateHold(ctx, record, nil))
 	}
 }
 
@@ -123,21 +150,27 @@ func (a *accepter) updateHold(ctx context.Context, record swarm.StackRecord, pro
 	return errors.Join(err, a.admitUpdate(ctx, "", revisions.Update(record, record.Head, problem)))
 }
 
-// release accepts a held commit, with the secrets of now.
-func (a *accepter) release(ctx context.Context, record swarm.StackRecord) error {
+// releaseOf returns the update that accepts a held commit, with the current secrets.
+func (a *accepter) releaseOf(ctx context.Context, record swarm.StackRecord) (store.AcceptStack, error) {
 	head, err := a.rotation().Renewed(ctx, record, record.Head)
 	if err != nil {
-		return err
+		return store.AcceptStack{}, err
 	}
 	update, err := a.acceptanceOf(ctx, record, head)
-	if err != nil {
-		return err
-	}
 	update.Released, update.Removed = true, head.Content == ""
 	if !manual.Held(record) {
 		update.Applied = nil
 	}
-	if err := a.admitUpdate(ctx, "", update); err != nil || update.Applied == nil {
+	return update, err
+}
+
+// release accepts a held commit, unless it has a new risk.
+func (a *accepter) release(ctx context.Context, record swarm.StackRecord) error {
+	update, err := a.releaseOf(ctx, record)
+	if err != nil {
+		return err
+	}
+	if err := a.resume(ctx, update); err != nil || update.Applied == nil {
 		return err
 	}
 	return a.watches.Retry(ctx, record.Source) // so that the source reports how its commit differs

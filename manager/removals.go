@@ -19,7 +19,10 @@ import (
 func (r *renderer) guardRemovals(ctx context.Context, p *proposal) error {
 	view, source := p.view, p.source
 	if p.consent.by == byPendingPlan { // the stacks may have gained data while they waited
-		return r.askForRemovals(ctx, p, "")
+		return r.askForRemovals(ctx, p, p.removed, "")
+	}
+	if p.consent.by == byAdmission {
+		return r.askForRemovals(ctx, p, p.released, "")
 	}
 	if source.ID == "" {
 		return nil
@@ -70,13 +73,13 @@ func (r *renderer) guardRemovals(ctx context.Context, p *proposal) error {
 			c.ask("", risks...)
 		}
 	}
-	return r.askForRemovals(ctx, p, verdict.Why)
+	return r.askForRemovals(ctx, p, p.removed, verdict.Why)
 }
 
 // askForRemovals makes the deployed stacks that a proposal removes wait for approval.
-func (r *renderer) askForRemovals(ctx context.Context, p *proposal, why string) error {
+func (r *renderer) askForRemovals(ctx context.Context, p *proposal, removed []swarm.StackRecord, why string) error {
 	p.asked = make(map[swarm.StackName]*swarm.Problem)
-	for _, record := range p.removed {
+	for _, record := range removed {
 		stack, err := r.content(ctx, record.Accepted.Content)
 		if err != nil {
 			return err

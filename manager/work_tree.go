@@ -230,7 +230,8 @@ func (p *applier) describe(ctx context.Context, from *gitsync.Commit, found gits
 // withoutTakenDown omits the services that `gitswarm down SERVICE` has stopped and that this `up` leaves out,
 // such as those of a profile. Their volumes stay, as after `down`.
 func (c *candidate) withoutTakenDown(running *swarm.Stack) *swarm.Stack {
-	if c.workTree == nil || running == nil {
+	fromUp := c.workTree != nil || c.approved && c.record.Applied.Local()
+	if !fromUp || running == nil {
 		return running
 	}
 	rest := *running

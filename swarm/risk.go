@@ -9,6 +9,12 @@ type Risk struct {
 	Text    string    `cbor:"5,keyasint,omitempty"` // for people; no decision depends on it
 }
 
+// Admission is what was approved for a revision that could not be deployed at once.
+type Admission struct {
+	Revision Revision `cbor:"1,keyasint,omitempty"`
+	Risks    []Risk   `cbor:"2,keyasint,omitempty"` // without their texts
+}
+
 // RiskCode identifies a kind of risk.
 type RiskCode string
 

@@ -35,6 +35,10 @@ type StackRecord struct {
 
 	Gate *Gate `cbor:"240,keyasint,omitempty"` // nil if Head needs no release
 
+	// Admission belongs to the last revision that has waited for a build or a release. It is nil if none has,
+	// or if that began below ChangeLevel.
+	Admission *Admission `cbor:"368,keyasint,omitempty" json:",omitempty"`
+
 	// ScaleEnds has the definitions in Accepted that do not inherit their service's Scale. The scale stays
 	// with the revision that it was set on, and ends when such a definition is in Healthy.
 	ScaleEnds map[string]ServiceVersion `cbor:"375,keyasint,omitempty" json:",omitempty"`

@@ -29,7 +29,8 @@ type change struct {
 	by    string
 	marks marks
 
-	recorded bool // the command has a Change, so all managers know swarm.ChangeLevel
+	approved []swarm.Risk // by the command
+	recorded bool         // the command has a Change, so all managers know swarm.ChangeLevel
 }
 
 // apply writes one command into the state, wholly or, if it returns an error,
@@ -49,7 +50,9 @@ func stage(db *memdb.MemDB, index uint64, c Command) (*memdb.Txn, marks, error) 
 		m.Now = c.At
 	}
 	ch := &change{txn: txn, tasks: tasksIn(txn).copy(), meta: m, index: index, now: m.Now, by: c.By, marks: newMarks()}
-	ch.recorded = c.Change != nil
+	if ch.recorded = c.Change != nil; ch.recorded {
+		ch.approved = c.Change.Risks
+	}
 
 	err := ch.command(c)
 	if err == nil {

@@ -67,6 +67,7 @@ func (ch *change) putBuild(build swarm.Build) {
 // awaitBuilds takes the place of accept for a revision whose images do not exist yet. Whichever
 // command accepts such a revision, it never reaches the reconciler.
 func (ch *change) awaitBuilds(record *swarm.StackRecord, head swarm.Rendered) {
+	ch.noteAdmission(record, head)
 	record.Head, record.Removing, record.Reread = head, false, nil
 	record.Problem = &swarm.Problem{Kind: swarm.ProblemBuilding, Since: ch.now, Text: "its images are queued to be built"}
 }

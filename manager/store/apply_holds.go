@@ -2,6 +2,7 @@ package store
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -42,9 +43,28 @@ func (ch *change) hold(record *swarm.StackRecord, head swarm.Rendered) bool {
 		record.Gate = nil
 		return false
 	}
+	ch.noteAdmission(record, head)
 	record.Head, record.Removing, record.Reread = head, false, nil
 	record.Problem = &swarm.Problem{Kind: swarm.ProblemHeld, Since: ch.now, Text: "checking deployment windows and stack order"}
 	return true
+}
+
+// noteAdmission records the approved risks of a revision that begins or continues to wait.
+func (ch *change) noteAdmission(record *swarm.StackRecord, head swarm.Rendered) {
+	continues := (record.Held() || record.AwaitsBuild()) && record.Head.Revision == head.Revision
+	if !ch.recorded || continues && record.Admission == nil {
+		return
+	}
+	next := swarm.Admission{Revision: head.Revision}
+	if old := record.Admission; old != nil && old.Revision == head.Revision {
+		next.Risks = slices.Clone(old.Risks)
+	}
+	for _, risk := range ch.approved {
+		if risk.Text = ""; risk.Stack == record.Name && !slices.Contains(next.Risks, risk) {
+			next.Risks = append(next.Risks, risk)
+		}
+	}
+	record.Admission = &next
 }
 
 func expedite(record *swarm.StackRecord, e Expedite) (string, error) {

@@ -352,6 +352,7 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.ClusterSettings]("HistoryRetention"): swarm.ChangeLevel,
 
 		fieldOf[swarm.Problem]("PendingMounts"): swarm.ChangeLevel,
+		fieldOf[swarm.StackRecord]("Admission"): swarm.ChangeLevel,
 		fieldOf[swarm.Problem]("Promised"):      swarm.ChangeLevel,
 		fieldOf[swarm.Problem]("Superseded"):    swarm.ChangeLevel,
 

@@ -40,7 +40,7 @@ func (k Cluster) continues(c Change, mount swarm.Mount) bool {
 		replaces := func(w Writer) bool { return slices.ContainsFunc(w.Spec.Mounts, samePath) }
 		return !slices.ContainsFunc(NewWriters(c.Before, c.Next), replaces)
 	}
-	return slices.ContainsFunc(k.Future().arriving, func(w Writer) bool {
+	return slices.ContainsFunc(k.Future().receivers(c), func(w Writer) bool {
 		return w.Stack != c.Stack && slices.ContainsFunc(w.Spec.Mounts, func(m swarm.Mount) bool {
 			return samePath(m) && m.WrittenData(w.Stack) == mount.WrittenData(c.Stack) && m.Subpath == mount.Subpath
 		})

@@ -8,6 +8,7 @@ import (
 
 // Future has the writers of all stacks as they would be after a change.
 type Future struct {
+	stacks   []*swarm.Stack // the next and the newest revision of each; some are nil
 	all      []Writer
 	arriving []Writer // with only the mounts that their stack's healthy revision does not write
 	leaving  []Writer // of healthy revisions, with only the mounts whose data the stack stops writing
@@ -16,6 +17,7 @@ type Future struct {
 // Add adds a stack that will run next. Its newest definition may be held; it is nil if that is removed
 // or cannot be loaded.
 func (f *Future) Add(healthy, next, newest *swarm.Stack) {
+	f.stacks = append(f.stacks, next, newest)
 	f.all = append(f.all, WritersOf(next)...)
 	if healthy != next {
 		f.arriving = append(f.arriving, NewWriters(healthy, next)...)
@@ -23,6 +25,17 @@ func (f *Future) Add(healthy, next, newest *swarm.Stack) {
 	if healthy != newest {
 		f.leaving = append(f.leaving, AbandonedWriters(healthy, newest)...)
 	}
+}
+
+// receivers returns the writers that count as taking over what a change gives up.
+func (f Future) receivers(c Change) (writers []Writer) {
+	if !c.Resumed {
+		return f.arriving
+	}
+	for _, stack := range f.stacks {
+		writers = append(writers, WritersOf(stack)...)
+	}
+	return writers
 }
 
 // awaited returns the other stacks that must give up data before a writer can start.

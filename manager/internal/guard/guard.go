@@ -40,6 +40,7 @@ type Change struct {
 	Dropped  []swarm.VolumeID // that it was approved to take over, and that no stack declares any more
 
 	New      bool // its files have never been accepted under this name
+	Resumed  bool // it was admitted earlier, so the other stacks of its commit may be ahead of it or behind
 	Switch   bool // a rollback or retry
 	Rollback bool // a switch to another commit than the newest
 }
