@@ -297,4 +297,6 @@ type Event struct {
 	Text     string    `cbor:"10,keyasint,omitempty"` // past tense, for people
 
 	By string `cbor:"285,keyasint,omitempty"` // who made the request; set only for the kind "audit"
+
+	Source SourceID `cbor:"369,keyasint,omitempty" json:",omitempty"` // if the event is about a source; empty below ChangeLevel
 }

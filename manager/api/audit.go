@@ -159,9 +159,12 @@ func (s *Server) recordAudit(ctx context.Context, operation string, service swar
 	if lost := forward.Leaderless(ctx); lost != nil {
 		return errors.New(lost.Text)
 	}
-	words := []string{operation}
+	words, source := []string{operation}, ""
 	for _, detail := range details {
 		detail = fmt.Sprintf("%.*s", maxAuditDetail, detail)
+		if name, value, _ := strings.Cut(detail, "="); name == "source" {
+			source = value
+		}
 		if strings.ContainsFunc(detail, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }) {
 			detail = strconv.Quote(detail) // so that it cannot pose as another user or event
 		}
@@ -172,6 +175,7 @@ func (s *Server) recordAudit(ctx context.Context, operation string, service swar
 	defer cancel()
 	return s.users().Audit(ctx, swarm.Event{
 		Kind: "audit", By: by, Stack: service.Stack(), Service: service.Name(), Text: strings.Join(words, " ") + " by " + by,
+		Source: swarm.SourceID(source),
 	})
 }
 

@@ -37,7 +37,7 @@ func TestOnlySuccessfulChangesAreAudited(t *testing.T) {
 	askAs(server, token, http.MethodPost, "/v1/sources/missing/sync")
 	askAs(server, token, http.MethodDelete, "/v1/sources/apps")
 	askAs(server, token, http.MethodPost, "/v1/sources/apps/sync")
-	if want := []swarm.Event{{Kind: "audit", By: "ana", Text: "sync-source source=apps by ana"}}; !slices.Equal(log.events, want) {
+	if want := []swarm.Event{{Kind: "audit", By: "ana", Source: "apps", Text: "sync-source source=apps by ana"}}; !slices.Equal(log.events, want) {
 		t.Errorf("events = %+v, want %+v", log.events, want)
 	}
 	log.err = errors.New("disk full")

@@ -64,16 +64,21 @@ func (s *Server) environmentOf(id swarm.SourceID) string {
 }
 
 // withEnvironment adds the current environment of an event's stack or source.
-func (s *Server) withEnvironment(event Event) Event {
+func (s *Server) withEnvironment(event Event, about swarm.SourceID) Event {
 	view := s.View()
 	record, _ := view.Stack(swarm.StackName(event.Stack))
 	for _, source := range view.Sources() {
-		// The log records an event's source only as an ID in its text.
-		if source.ID == record.Of() || event.Stack == "" && strings.Contains(event.Text, string(source.ID)) {
+		named := source.ID == about || about == "" && legacyEventNames(event, source.ID)
+		if source.ID == record.Of() || event.Stack == "" && named {
 			event.Environment = source.EnvironmentName()
 		}
 	}
 	return event
+}
+
+// legacyEventNames reads the source of an event from before swarm.ChangeLevel, which has it only in its text.
+func legacyEventNames(event Event, source swarm.SourceID) bool {
+	return (event.Kind == "source" || event.Kind == "audit") && strings.Contains(event.Text, string(source))
 }
 
 // tokenScope returns the UserToken.Source for the fields of a request.

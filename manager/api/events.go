@@ -24,7 +24,7 @@ func (s *Server) events(ctx context.Context, in *eventQuery) (func(context.Conte
 			recent := view.Events(query.After, math.MaxInt32)
 			query.Stacks = eventStacks(view, caller, in.Stack)
 			err := s.historyOf(view).Events(ctx, recent, query, func(event swarm.Event) error {
-				return emit(s.withEnvironment(eventOf(event, names)))
+				return emit(s.withEnvironment(eventOf(event, names), event.Source))
 			})
 			if err != nil || !in.Follow {
 				return err

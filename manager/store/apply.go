@@ -214,7 +214,7 @@ func (ch *change) putSource(source swarm.Source) error {
 		if source.Created.IsZero() {
 			source.Created = ch.now
 		}
-		ch.event(swarm.Event{Kind: "source", Text: "source " + string(source.ID) + " was added" + ch.byWhom()})
+		ch.sourceEvent(source.ID, "", " was added"+ch.byWhom())
 	}
 	put(ch.txn, tableSources, source)
 	ch.marks.source(source.ID)
@@ -230,8 +230,17 @@ func (ch *change) removeSource(id swarm.SourceID) error {
 	}
 	remove(ch.txn, tableSources, source)
 	ch.marks.source(id)
-	ch.event(swarm.Event{Kind: "source", Text: "source " + string(id) + " was removed" + ch.byWhom()})
+	ch.sourceEvent(id, "", " was removed"+ch.byWhom())
 	return nil
+}
+
+// sourceEvent records an event whose text follows the name of a source.
+func (ch *change) sourceEvent(id swarm.SourceID, revision swarm.Revision, text string) {
+	event := swarm.Event{Kind: "source", Revision: revision, Text: "source " + string(id) + text}
+	if ch.recorded || ch.meta.Changes > 0 { // all managers know the field
+		event.Source = id
+	}
+	ch.event(event)
 }
 
 // sawSource replaces a source's status.
@@ -242,9 +251,9 @@ func (ch *change) sawSource(id swarm.SourceID, status swarm.SourceStatus) error 
 	}
 	switch {
 	case status.Problem != "" && status.Problem != source.Status.Problem:
-		ch.event(swarm.Event{Kind: "source", Revision: status.Head, Text: "source " + string(id) + ": " + status.Problem})
+		ch.sourceEvent(id, status.Head, ": "+status.Problem)
 	case status.Problem == "" && source.Status.Problem != "":
-		ch.event(swarm.Event{Kind: "source", Revision: status.Head, Text: "source " + string(id) + " is readable again"})
+		ch.sourceEvent(id, status.Head, " is readable again")
 	}
 	source.Status = status
 	put(ch.txn, tableSources, source)

@@ -353,6 +353,7 @@ var since = sync.OnceValue(func() map[string]int {
 
 		fieldOf[swarm.Problem]("PendingMounts"): swarm.ChangeLevel,
 		fieldOf[swarm.StackRecord]("Admission"): swarm.ChangeLevel,
+		fieldOf[swarm.Event]("Source"):          swarm.ChangeLevel,
 		fieldOf[swarm.Problem]("Promised"):      swarm.ChangeLevel,
 		fieldOf[swarm.Problem]("Superseded"):    swarm.ChangeLevel,
 
