@@ -69,7 +69,26 @@ func (p *Placer) unplaceable(view *store.View, node swarm.NodeID, wanted []sched
 	return stops
 }
 
-const noOtherNode = "no other node"
+// stopPrefix begins each entry about a task's replica. Entries are looked up by it, never by their reasons.
+func stopPrefix(task swarm.Task) string {
+	return fmt.Sprintf("%s/%s: ", task.Service.Stack(), swarm.SlotName(task.Service.Name(), task.Slot))
+}
+
+func isStopOf(task swarm.Task) func(string) bool {
+	return func(stop string) bool { return strings.HasPrefix(stop, stopPrefix(task)) }
+}
+
+// waitingStop returns the entry for a replica that waits for its anonymous volume.
+func waitingStop(task swarm.Task, mount swarm.Mount) string {
+	return stopPrefix(task) + "its anonymous volume at " + mount.Target + " is on this node"
+}
+
+// isPinned reports whether a task would not start on another node even if one had the capacity.
+func isPinned(view *store.View, stackView reconciler.View, service swarm.Service, task swarm.Task) bool {
+	local := func(v swarm.KeptVolume) bool { return v.Node == task.Node }
+	return slices.ContainsFunc(wantedBy(view, stackView, service, task).Volumes, local) ||
+		slices.Contains(reconciler.Leftovers(stackView, view.Now()), task.ID)
+}
 
 func immovableReason(view *store.View, w scheduler.Wanted, node swarm.NodeID, hasOtherNodes bool) string {
 	for _, volume := range w.Volumes {
@@ -78,9 +97,9 @@ func immovableReason(view *store.View, w scheduler.Wanted, node swarm.NodeID, ha
 		}
 	}
 	if !hasOtherNodes {
-		return noOtherNode + " accepts tasks"
+		return "no other node accepts tasks"
 	}
-	return noOtherNode + " meets its requirements"
+	return "no other node meets its requirements"
 }
 
 // WithWaitingReplicas adds to the result of MustStop the replicas that would wait for their anonymous volumes
@@ -98,10 +117,8 @@ func WithWaitingReplicas(view *store.View, id swarm.NodeID, stops []string, read
 		if !has || !service.WaitsFor(&node, stackView.Accepted) {
 			continue
 		}
-		replica := fmt.Sprintf("%s/%s: ", task.Service.Stack(), swarm.SlotName(task.Service.Name(), task.Slot))
-		stops = slices.DeleteFunc(stops, func(stop string) bool { return strings.HasPrefix(stop, replica+noOtherNode) })
-		if !slices.ContainsFunc(stops, func(stop string) bool { return strings.HasPrefix(stop, replica) }) {
-			stops = append(stops, replica+"its anonymous volume at "+mount.Target+" is on this node")
+		if !slices.ContainsFunc(stops, isStopOf(task)) || !isPinned(view, stackView, service, task) {
+			stops = append(slices.DeleteFunc(stops, isStopOf(task)), waitingStop(task, mount))
 		}
 	}
 	slices.Sort(stops)
@@ -149,13 +166,11 @@ func LeftBehind(view *store.View, node swarm.NodeID, stops []string, read func(s
 		if !found || service.Mode.PerNode() || len(dirs) == 0 {
 			continue
 		}
-		replica := fmt.Sprintf("%s/%s: ", task.Service.Stack(), swarm.SlotName(task.Service.Name(), task.Slot))
-		stays := func(stop string) bool {
-			reason, stopped := strings.CutPrefix(stop, replica)
-			return stopped && (!strings.HasPrefix(reason, noOtherNode) || !fitsElsewhere())
-		}
-		if !slices.ContainsFunc(stops, stays) {
-			replicas = append(replicas, replica+strings.Join(dirs, ", "))
+		data, _ := service.AnonymousData()
+		waits := slices.Contains(stops, waitingStop(task, data))
+		stays := slices.ContainsFunc(stops, isStopOf(task)) && (!fitsElsewhere() || isPinned(view, stackView, service, task))
+		if !waits && !stays {
+			replicas = append(replicas, stopPrefix(task)+strings.Join(dirs, ", "))
 		}
 	}
 	slices.Sort(replicas)
