@@ -176,6 +176,7 @@ func (r *rejection) Unwrap() error { return r.Failure }
 // rejected returns a *rejection if a judged proposal has problems. The summary states what did not happen.
 func (p *proposal) rejected(summary string) error {
 	var refused, unapproved []string
+	plan := ""
 	for _, kept := range p.keptStacks {
 		refused = append(refused, string(kept.record.Name)+": "+kept.reason)
 	}
@@ -183,7 +184,7 @@ func (p *proposal) rejected(summary string) error {
 		switch c.redact(); {
 		case c.problem == nil:
 		case c.problem.Kind == swarm.ProblemApproval:
-			unapproved = append(unapproved, string(c.found.Name)+": "+c.problem.Text)
+			unapproved, plan = append(unapproved, string(c.found.Name)+": "+c.problem.Text), c.problem.Plan
 		default:
 			refused = append(refused, string(c.found.Name)+": "+formatProblem(c.problem))
 		}
@@ -202,7 +203,11 @@ func (p *proposal) rejected(summary string) error {
 	if p.consent.plan != "" {
 		lines = append(lines, "the plan that you approved is out of date: the lines above describe the change as it is now")
 	}
-	return &rejection{conflict(code, summary+": "+strings.Join(lines, "\n")), p.candidates}
+	err := &rejection{conflict(code, summary+": "+strings.Join(lines, "\n")), p.candidates}
+	if code == control.CodeNotApproved && p.consent.by == byFlag {
+		return &control.PlanError{Plan: plan, Err: err}
+	}
+	return err
 }
 
 func conflict(code, detail string) *failure.Failure {

@@ -32,7 +32,9 @@ func (m *Manager) Apply(ctx context.Context, request control.ApplyRequest, by st
 	}
 	applied, err := p.apply(ctx)
 	if errors.Is(err, store.ErrStale) {
-		return applied, failure.Conflict("apply: the stack was "+errtext.ConcurrentChange, "check it with gitswarm status, then apply again")
+		failed := conflict(control.CodeConcurrent, "apply: the stack was "+errtext.ConcurrentChange)
+		failed.Remedy = "check it with gitswarm status, then apply again"
+		return applied, failed
 	}
 	if err != nil {
 		return applied, fmt.Errorf("apply %s: %w", cmp.Or(request.Path, "."), err)

@@ -192,7 +192,8 @@ func TestApplyIsValidatedLikeCommit(t *testing.T) {
 	if !errors.As(err, &failed) || failed.Code != control.CodeNotApproved {
 		t.Fatalf("removing a service with a volume: got %v, want approval required", err)
 	}
-	_, plan, _ := strings.Cut(failed.Detail, errtext.ApproveFlag)
+	unapproved, _ := errors.AsType[*control.PlanError](err)
+	plan := unapproved.Plan
 	_, err = s.apply(without, func(r *control.ApplyRequest) { r.Approve = strings.Fields(plan)[0] })
 	must(t, err)
 	s.until("the stack is applied", func(v *store.View) bool { record, _ := v.Stack("shop"); return record.Applied != nil })

@@ -94,5 +94,12 @@ func (e *ExitError) Error() string {
 
 func (e *ExitError) Unwrap() error { return e.Err }
 
+// An AttachError occurred after `exec` or `run` had connected to a running container.
+type AttachError struct{ Err error }
+
+func (e *AttachError) Error() string { return e.Err.Error() }
+
+func (e *AttachError) Unwrap() error { return e.Err }
+
 // DefaultConfigFile is the path of the daemon's configuration file.
 const DefaultConfigFile = "/etc/gitswarm/daemon.yaml"

@@ -156,11 +156,28 @@ type Upgrading struct {
 
 // Codes of a failure.Failure that left the cluster unchanged.
 const (
-	CodeNotApplied  = "refused"   // a stack cannot be deployed as written
-	CodeUnchanged   = "unchanged" // there is no stack to deploy
-	CodeNotApproved = "approval"  // a destructive change requires approval
-	CodeMissing     = "missing"   // the preview does not exist
+	CodeNotApplied  = "refused"    // a stack cannot be deployed as written
+	CodeUnchanged   = "unchanged"  // there is no stack to deploy
+	CodeNotApproved = "approval"   // a destructive change requires approval
+	CodeMissing     = "missing"    // the preview does not exist
+	CodeConcurrent  = "concurrent" // an apply conflicted with another change, and can be retried
+	CodeStaleCopy   = "stale-copy" // a move can be retried once the destination has deleted its old copy
+	CodeExec        = "exec"       // the container was created, but the command could not be run in it
 )
+
+// A PlanError is the failure of an apply that must be repeated with the ID of a plan. The API reports the
+// ID as the value of an error detail at PlanLocation.
+type PlanError struct {
+	Plan string
+	Err  error
+}
+
+// PlanLocation names the parameter that takes the ID.
+const PlanLocation = "query.approve"
+
+func (e *PlanError) Error() string { return e.Err.Error() }
+
+func (e *PlanError) Unwrap() error { return e.Err }
 
 // ErrGoOn reports that a leader change interrupted an upgrade. Repeating the request resumes it.
 var ErrGoOn = errors.New("the leader changed; repeat the request to continue the upgrade")

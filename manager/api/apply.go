@@ -2,10 +2,16 @@ package api
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/api/access"
+	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/api/upload"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -34,6 +40,11 @@ func (s *Server) applyTree(ctx context.Context, in *applyQuery) (*body[Done], er
 		Dir: dir, Path: in.Path, Reason: in.Reason, Approve: in.Approve,
 		Source: swarm.SourceID(in.Source), Environment: in.Environment, Stack: swarm.StackName(in.Stack), FromDocker: in.FromDocker,
 	}, access.By(ctx))
+	if unapproved, ok := errors.AsType[*control.PlanError](err); ok {
+		failed := failure.Of(err, http.StatusConflict)
+		failed.Errors = []*huma.ErrorDetail{{Location: control.PlanLocation, Value: unapproved.Plan}}
+		return nil, failed
+	}
 	if err != nil {
 		return nil, err
 	}

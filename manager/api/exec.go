@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/api/frames"
 	"github.com/gitswarm/gitswarm/manager/status"
@@ -64,7 +66,9 @@ func (s *Server) talk(w http.ResponseWriter, r *http.Request, request swarm.Exec
 	s.auditProcess(r, request)
 	process, err := s.Streams.Exec(ctx, request)
 	if err != nil {
-		failure.Refuse(w, s.withHostnames(err))
+		failed := *failure.Of(s.withHostnames(err), http.StatusConflict)
+		failed.Code = cmp.Or(failed.Code, control.CodeExec)
+		failure.Refuse(w, &failed)
 		return
 	}
 	defer process.Close()

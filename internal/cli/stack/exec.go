@@ -106,8 +106,11 @@ func converse(ctx context.Context, a *cli.App, client *cli.Client, path string, 
 	}
 	raw := tty && cli.IsTerminal(a.Stdin) && cli.IsTerminal(a.Stdout)
 	code, err := console.Console{In: in, Out: a.Stdout, Err: a.Stderr}.Attach(ctx, frames.New(conn, conn), raw, stdin)
-	if err == nil && code != 0 {
+	if err != nil {
+		return &cli.AttachError{Err: err}
+	}
+	if code != 0 {
 		return &cli.ExitError{Code: code}
 	}
-	return err
+	return nil
 }

@@ -21,7 +21,6 @@ import (
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/migrate/docker"
 	"github.com/gitswarm/gitswarm/internal/migrate/translate"
-	"github.com/gitswarm/gitswarm/internal/util/errtext"
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/status"
@@ -203,7 +202,7 @@ const pullTimeout = time.Hour
 // pull succeeded, and the run failed only because the image lacks the command.
 func containerCreated(err error) bool {
 	failed, ok := errors.AsType[*RunError](err)
-	return ok && failed.exited() || strings.Contains(err.Error(), errtext.Exec)
+	return ok && failed.exited() || causeOf(err).code == control.CodeExec
 }
 
 // loadStack loads the stack that gitswarm will run.
@@ -333,7 +332,7 @@ func (m *migration) fetchVolumes(ctx context.Context) error {
 func (m *migration) fetchVolume(ctx context.Context, volume string) error {
 	for deadline := time.Now().Add(m.timeout); ; {
 		_, err := m.run(ctx, "volume", "move", volume, m.node)
-		if err == nil || !strings.Contains(err.Error(), errtext.StaleCopy) || time.Now().After(deadline) || sleep.For(ctx, time.Second) != nil {
+		if err == nil || causeOf(err).code != control.CodeStaleCopy || time.Now().After(deadline) || sleep.For(ctx, time.Second) != nil {
 			return err
 		}
 	}
@@ -373,8 +372,6 @@ func namesOf(tasks []status.Task) string {
 // apply.
 const maxApplyRetries = 10
 
-var planID = regexp.MustCompile(errtext.ApproveFlag + `(p-[0-9a-f]+)`)
-
 // Flags for apply. fromDocker declares that Docker also holds the stack's ports. untilHealthy waits
 // for the rollout. The other two replace the default reason, which states that the stack is
 // migrating to gitswarm.
@@ -397,11 +394,10 @@ func (m *migration) apply(ctx context.Context, dir string, flags ...string) erro
 	}
 	_, err := m.run(ctx, args...)
 	for retries := 0; err != nil && retries < maxApplyRetries && ctx.Err() == nil; retries++ {
-		plan := planID.FindStringSubmatch(err.Error())
-		switch {
-		case plan != nil:
-			_, err = m.run(ctx, append(args[:len(args):len(args)], "--approve", plan[1])...)
-		case strings.Contains(err.Error(), errtext.ConcurrentChange): // another stack is being migrated concurrently
+		switch cause := causeOf(err); cause.code {
+		case control.CodeNotApproved:
+			_, err = m.run(ctx, append(args[:len(args):len(args)], "--approve", cause.plan)...)
+		case control.CodeConcurrent: // another stack is being migrated concurrently
 			_, err = m.run(ctx, args...)
 		default:
 			retries = maxApplyRetries

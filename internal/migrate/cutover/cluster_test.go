@@ -2,12 +2,16 @@ package cutover
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/status"
 )
 
@@ -74,5 +78,21 @@ func TestWarnsAboutNodesOutsideCluster(t *testing.T) {
 	m.warnNonMembers([]status.Node{{Hostname: "a", Address: "10.0.0.12:2378"}, {Hostname: "b", Address: "10.0.0.13"}, {Hostname: "c", Address: "[fd00::1]:2378"}})
 	if !strings.HasSuffix(out.String(), "ports: old\n") {
 		t.Errorf("got output %q, want only node old listed", &out)
+	}
+}
+
+func TestCauseDoesNotDependOnTheMessage(t *testing.T) {
+	unapproved := &failure.Failure{Code: control.CodeNotApproved, Detail: "--approve p-00"}
+	if err := json.Unmarshal([]byte(`[{"location": "query.approve", "value": "p-12"}]`), &unapproved.Errors); err != nil {
+		t.Fatal(err)
+	}
+	for err, want := range map[error]cause{
+		&cli.ExitError{Code: 6, Err: unapproved}:                                    {control.CodeNotApproved, "p-12"},
+		&cli.AttachError{Err: errors.New("reworded")}:                               {code: control.CodeExec},
+		&failure.Failure{Code: control.CodeNotApplied, Detail: "changed meanwhile"}: {code: control.CodeNotApplied},
+	} {
+		if got := causeOf(&RunError{Err: err}); got != want {
+			t.Errorf("causeOf(%q) = %v, want %v", err, got, want)
+		}
 	}
 }

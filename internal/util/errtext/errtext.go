@@ -1,6 +1,6 @@
-// Package errtext names the parts of error messages that `gitswarm import move` depends on. These
-// errors reach it as text without a code, possibly from a manager or node that runs an older
-// release, so the values must not change. For a new error, set a code on the API failure instead.
+// Package errtext names the parts of error messages by which `gitswarm import move` recognizes them if
+// the CLI or the manager is release 0.4.0 or earlier. Those have no codes for these
+// errors, so the values must not change. For a new error, set a code on the API failure instead.
 package errtext
 
 const (

@@ -47,6 +47,9 @@ func Unavailable(detail, remedy string) error {
 func (f *Failure) Error() string {
 	text := f.Detail
 	for _, detail := range f.Errors {
+		if detail.Message == "" { // a value for programs
+			continue
+		}
 		text += ": " + detail.Message
 		if detail.Location != "" {
 			text += " (" + detail.Location

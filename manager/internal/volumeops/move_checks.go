@@ -5,11 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/util/bytesize"
 	"github.com/gitswarm/gitswarm/internal/util/errtext"
+	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/internal/state"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -158,7 +161,10 @@ func checkNameFree(view *store.View, id swarm.VolumeID, node swarm.NodeID) error
 			return fmt.Errorf("volume %s on node %s is already moving to node %s; a node can hold only one volume with that name", view.VolumeName(id).Shown(), state.Hostname(view, volume.Node), state.Hostname(view, node))
 		case volume.Node != node:
 		case !volume.Dropped.IsZero():
-			return fmt.Errorf("node %s is %s %s; try again in a moment", state.Hostname(view, node), errtext.StaleCopy, view.VolumeName(id).Shown())
+			err := fmt.Errorf("node %s is %s %s; try again in a moment", state.Hostname(view, node), errtext.StaleCopy, view.VolumeName(id).Shown())
+			failed := failure.Of(err, http.StatusConflict)
+			failed.Code = control.CodeStaleCopy
+			return failed
 		case volume.Moved():
 			return fmt.Errorf("node %[1]s still has the old copy of %[2]s from an earlier move; delete it with `gitswarm volume rm %[2]s --node %[1]s`", state.Hostname(view, node), view.VolumeName(id).Shown())
 		default:
