@@ -83,6 +83,42 @@ func TestApprovalOfAnEarlierReleaseCoversWhatItsMessageNamed(t *testing.T) {
 	}
 }
 
+// Each text is in the format of release 0.4.0, which stored no risks.
+func TestApprovalPendingInTheLastReleaseSurvivesTheUpgrade(t *testing.T) {
+	const plan = "p-12345678"
+	const hidden = "db would start without its data, which remains in volume shop/pg on n1: /data becomes volume shop/third; " +
+		"revert the change to keep using the data, or run `gitswarm approve p-12345678`"
+	const removed = "this change removes stack shop, which owns volumes; no service would use the data in shop/pg; " +
+		"run `gitswarm approve p-12345678`"
+	for name, test := range map[string]struct {
+		files map[string]string
+		text  string
+	}{
+		"hidden data": {database("third"), hidden},
+		"build":       {builtOnThirdVolume(), hidden},
+		"removal":     {map[string]string{"shop/compose.yaml": ""}, removed},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := siteWithData(t)
+			s.pushAndSync(test.files)
+			record := s.record("shop")
+			record.Inputs.Build = "0.4.0"
+			old := revisions.Update(record, record.Head, &swarm.Problem{Kind: swarm.ProblemApproval, Plan: plan, Text: test.text})
+			s.propose(store.Command{AcceptStacks: &store.AcceptStacks{Stacks: []store.AcceptStack{old}}})
+			s.lead()
+			s.pushAndSync(map[string]string{"README": "unrelated"})
+			if s.approve(plan); record.Head.Unbuilt {
+				s.finishBuild("a")
+			}
+			if record.Head.Content == "" {
+				s.until("shop is removed", func(v *store.View) bool { _, exists := v.Stack("shop"); return !exists })
+			} else {
+				s.settlesOn("shop", "third")
+			}
+		})
+	}
+}
+
 func TestRollbackIsNotApprovedByTheIDOfOtherRisks(t *testing.T) {
 	s := siteWithData(t)
 	s.push(map[string]string{"shop/compose.yaml": volumeCalled("new", "")})
