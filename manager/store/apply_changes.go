@@ -136,6 +136,9 @@ func (ch *change) settleChange(s changelog.Settlement) error {
 	}
 	part := *stored
 	part.State = s.State
+	if len(part.Services) > 0 && record.Healthy.Content != "" {
+		part.To = record.Healthy // a scale or restart may have begun during a rollout that has not succeeded
+	}
 	ch.updatePart(settling, part)
 	ch.marks.stack(s.Stack)
 	return nil
