@@ -108,6 +108,9 @@ func entryOf(c *changelog.Change, part changelog.Part, stack swarm.StackRecord, 
 	if at := slices.IndexFunc(rollouts, func(r status.Rollout) bool { return r.ID == part.Rollout }); at >= 0 {
 		entry.Rollout = rollouts[at]
 	}
+	if len(part.Services) > 0 && part.Rollout == 0 { // released clients attribute an entry without an operator to its commit
+		entry.Operator = c.Summary
+	}
 	entry.Why = cmp.Or(part.State.Reason, entry.Why)
 	for _, risk := range part.Risks {
 		entry.Risks = append(entry.Risks, risk.Text)
