@@ -196,3 +196,14 @@ func TestAWaitReportsTheApprovalOfAnEarlierCommitThatItDependsOn(t *testing.T) {
 		}
 	}
 }
+
+func TestAResumedCommitIgnoresAStackThatItDidNotChange(t *testing.T) {
+	l := newCommitLog()
+	l.shop.Head, l.shop.Applied = rendered("bbbb"), &swarm.Applied{}
+	l.shop.Problem = &swarm.Problem{Kind: swarm.ProblemApplied, Since: time.Unix(5, 0)}
+	l.record("bbbb", changelog.State{}).Began = time.Unix(9, 0)
+	l.wantExit(t, "", "bbbb", CodeHealthy)
+
+	l.commits = l.commits[1:] // as if the commit had reached the stack before an upgrade
+	l.wantExit(t, "", "bbbb", CodeHeld)
+}

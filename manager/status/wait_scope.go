@@ -53,7 +53,7 @@ func (w wait) unrelated() func(swarm.StackRecord) bool {
 	}
 	for _, r := range w.Stacks {
 		if change, recorded := w.changeOf(r.Source); recorded {
-			changed[r.Name] = predatesRecord(r, change)
+			changed[r.Name] = w.predatesRecord(r, change)
 			continue
 		}
 		past := slices.ContainsFunc(r.History, func(e swarm.Ended) bool { return Matches(e.To.Revision, revision) })
@@ -72,11 +72,21 @@ func (w wait) unrelated() func(swarm.StackRecord) bool {
 
 // predatesRecord reports whether a commit had reached a stack before it was recorded. The record of a commit
 // from before an upgrade has only the stacks that were still waiting.
-func predatesRecord(r swarm.StackRecord, commit changelog.Change) bool {
+func (w wait) predatesRecord(r swarm.StackRecord, commit changelog.Change) bool {
 	earlier := func(to swarm.Rendered, at time.Time) bool {
-		return to.Revision == commit.Revision && at.Before(commit.Began)
+		return to.Revision == commit.Revision && at.Before(commit.Began) && !w.hadRecords(r, at)
 	}
 	blocked := r.Problem != nil && earlier(r.Head, r.Problem.Since)
 	ended := slices.ContainsFunc(r.History, func(e swarm.Ended) bool { return earlier(e.To, e.Began) })
 	return blocked || ended || earlier(r.Rollout.To, r.Rollout.Began)
+}
+
+// hadRecords reports whether a stack's changes were already being recorded at the given time.
+func (w wait) hadRecords(r swarm.StackRecord, at time.Time) bool {
+	for change := range w.Changes.ChangesUnder(changelog.KeyOf(r)) {
+		if !change.Began.After(at) {
+			return true
+		}
+	}
+	return false
 }
