@@ -24,11 +24,24 @@ func (k Cluster) hiddenData(c Change) (found []Question) {
 		Continued: func(mount swarm.Mount) bool { return k.continues(c, mount) },
 		WorkTree:  c.WorkTree,
 		Names:     k.VolumeNames(),
-		Deployed:  c.Healthy != nil,
+		Deployed:  c.Healthy != nil || k.directoriesInUse(c),
 	}) {
 		found = append(found, Question{risk, revert})
 	}
 	return found
+}
+
+// directoriesInUse reports whether a service with a host directory has been healthy. A database keeps serving
+// when another service makes its stack's first deployment fail.
+func (k Cluster) directoriesInUse(c Change) bool {
+	tasks := k.Tasks(c.Stack)
+	if len(tasks) == 0 && c.Former != "" {
+		tasks = k.Tasks(c.Former)
+	}
+	return slices.ContainsFunc(tasks, func(t swarm.Task) bool {
+		service, found := c.Running.Service(t.Service.Name())
+		return found && !t.Status.Healthy.IsZero() && len(service.DataDirectories()) > 0
+	})
 }
 
 // continues reports whether removing a service leaves no service looking for the data of one of its

@@ -113,3 +113,14 @@ func TestStatesOfTheGuard(t *testing.T) {
 		}
 	}
 }
+
+func TestAFailedFirstDeploymentGuardsTheHostDirectoryOfAHealthyService(t *testing.T) {
+	cluster := Cluster{State: twoNodes{}, Future: func() Future { return Future{} }}
+	for service, want := range map[string]int{"db": 1, "never-healthy": 0} {
+		before := stack("shop", service+":/srv/a")
+		change := Change{Stack: "shop", Before: before, Running: before, Next: stack("shop", service+":/srv/b")}
+		if got := cluster.CheckData(change); len(got) != want {
+			t.Errorf("%s: got %v, want %d questions", service, got, want)
+		}
+	}
+}
