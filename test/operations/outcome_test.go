@@ -83,7 +83,10 @@ func (w *world) skipUnlessFollowed(p *push) exemption {
 func (o observation) isWorking() bool {
 	return slices.ContainsFunc(o.status.Stacks, func(st api.Stack) bool {
 		rolling := st.Rollout != nil && st.Rollout.Over == nil
-		return rolling || o.isLeaving(st) || st.Sync == "rolling" || st.Sync == "building" || problemKind(st) == "waiting"
+		// The pre-flight checks of a change across stacks come before its rollouts.
+		failsPreflight := problemKind(st) == "held" && strings.Contains(st.Problem.Text, " cannot start: ")
+		waits := problemKind(st) == "waiting" || failsPreflight
+		return rolling || waits || o.isLeaving(st) || st.Sync == "rolling" || st.Sync == "building"
 	})
 }
 
