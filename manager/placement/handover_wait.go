@@ -151,6 +151,8 @@ func (h *handovers) unreadablePeer() (swarm.StackRecord, bool) {
 // awaitedGivers returns a wait for each added claim that another stack still has.
 func (h *handovers) awaitedGivers(added []claim) (waits []swarm.Handover) {
 	own := h.stack.Record
+	// A withdrawn rollout would resume at once, and its earlier tasks exempt it from the pre-flight checks.
+	begun := !RolloutPending(own) || own.Rollout.Withdrawn && rolloutFailed(own) && !own.Rollout.Touched.IsZero()
 	for _, m := range h.incoming(except(added, h.wanted(own.Name, h.stack.Healthy))...) {
 		giver := h.record(m.from.service.Stack())
 		switch rival := h.lostTo(m); {
@@ -165,7 +167,7 @@ func (h *handovers) awaitedGivers(added []claim) (waits []swarm.Handover) {
 		case !h.exclusive(m):
 		case giver.Head.Content != "" && h.gives(m, h.content(giver.Head)):
 			waits = append(waits, h.waitFor(giver, m))
-		case !RolloutPending(own): // otherwise the pre-flight checks report the conflict
+		case begun: // otherwise the pre-flight checks report the conflict
 			why := fmt.Sprintf("%s still serves %s, and no longer gives it up", m.from.service, m.from)
 			waits = append(waits, swarm.Handover{Peer: giver.Name, Why: why, Failed: true})
 		}
