@@ -210,13 +210,22 @@ func (c *candidate) noteLoaded(result compose.Result) {
 	var refused *compose.Error
 	switch err := result.Err; {
 	case errors.As(err, &refused):
-		c.reads = refused.Reads
+		c.reads = slices.Concat(refused.Reads, c.presumedReads())
 		c.refuse(loadProblem(refused), err.Error(), refusals(refused.Findings)...)
 	case err != nil: // the tree or the child failed, not what is written there
 		c.refuse(swarm.ProblemWaiting, err.Error())
 	default:
 		c.stack = &c.loaded.Stack
 	}
+}
+
+// presumedReads returns the paths that a refused load may not have reached. A commit to one of them belongs
+// to the stack, and must not succeed as if it changed nothing.
+func (c *candidate) presumedReads() []string {
+	if c.record.Accepted.Content == "" && c.found.Dir != "" {
+		return append(slices.Clip(c.record.Inputs.Paths), c.found.Dir+"/")
+	}
+	return c.record.Inputs.Paths
 }
 
 // loadProblem sorts what a load refused: a file that a secret or config names
