@@ -82,6 +82,7 @@ func (p *planner) plan(ctx context.Context) (result control.PlanResult, err erro
 	}
 	change.candidates = append(change.candidates, p.standing...)
 	p.recordMergeInputs(&result, change.candidates)
+	planResumptions(change)
 	p.planned = plannedContents(change)
 	for _, c := range change.candidates {
 		c.addFindings(policy.AsWarnings(c.future, c.problem))

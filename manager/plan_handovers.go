@@ -1,12 +1,15 @@
 package manager
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
+	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -25,6 +28,46 @@ func plannedContents(change *proposal) map[swarm.StackName]*swarm.Stack {
 		}
 	}
 	return planned
+}
+
+// failedPeer returns the stack whose failure alone keeps a stack's newest commit from being deployed, or "".
+func failedPeer(record swarm.StackRecord) swarm.StackName {
+	if record.Problem == nil && record.Rollout.Withdrawn && !changelog.HeadRolledBackManually(record) {
+		return record.Rollout.Handover.Peer
+	}
+	return placement.WithdrawnFor(record)
+}
+
+// planResumptions plans the withdrawn commit of each untouched stack whose failed peer a proposal changes
+// or removes, because that commit then resumes automatically.
+func planResumptions(change *proposal) {
+	waiting := make(map[swarm.StackName][]*candidate)
+	for _, c := range change.candidates {
+		if peer := failedPeer(c.record); peer != "" && c.touch == touchNo && !c.record.Frozen() {
+			waiting[peer] = append(waiting[peer], c)
+		}
+	}
+	var resume func(peer swarm.StackName, needsApproval bool)
+	resume = func(peer swarm.StackName, needsApproval bool) {
+		resumed := waiting[peer]
+		delete(waiting, peer)
+		for _, c := range resumed {
+			if c.record.Problem == nil {
+				c.stack, c.head = c.accepted, c.record.Accepted
+			} else if !needsApproval {
+				c.problem = nil
+			}
+			resume(c.found.Name, needsApproval)
+		}
+	}
+	for _, record := range change.removed {
+		resume(record.Name, change.asked[record.Name] != nil)
+	}
+	for _, c := range change.candidates {
+		if c.touch != touchNo && c.proceeds() {
+			resume(cmp.Or(c.former, c.found.Name), c.asks())
+		}
+	}
 }
 
 // planJoint adds to the plan of each giver that it would wait for the other stacks of the commit.

@@ -27,7 +27,8 @@ func (p *planner) merge(ctx context.Context, credential swarm.Credential) (*cont
 // stacks.
 func (p *planner) canSkip(tree *gitsync.Tree, f gitsync.Found, record swarm.StackRecord, result *control.PlanResult) bool {
 	all := result.Merge == nil || result.Rules != "" || len(result.Networks) > 0 || len(p.request.Profiles) > 0 || p.request.Environment != ""
-	return !all && record.Accepted.Content != "" && record.Applied == nil && untouched(tree, f, record) && len(conflictsOf(result.Merge, f, record.Inputs.Paths)) == 0
+	settled := record.Accepted.Content != "" && record.Applied == nil && failedPeer(record) == ""
+	return !all && settled && untouched(tree, f, record) && len(conflictsOf(result.Merge, f, record.Inputs.Paths)) == 0
 }
 
 // recordMergeInputs records the paths that a merge plan depends on.
