@@ -81,6 +81,9 @@ func (r *renderer) changedTakeovers(ctx context.Context, p *proposal) (gained, l
 		if c.stack == nil { // givers wait for its fix
 			continue
 		}
+		if untouched := c.planned && c.approved; untouched { // a push would not judge it, so its takeovers stay
+			continue
+		}
 		pending := pendingOf(p.predecessor(c))
 		before = append(before, pending...)
 		for _, key := range extraMounts(c.stack, c.healthy) {
