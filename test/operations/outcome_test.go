@@ -181,7 +181,7 @@ func (w *world) checkExitCode(p *push, exit int) {
 type historyRow struct {
 	ID                               uint64
 	Change, Outcome, Phase, Revision string
-	Operator                         string
+	Kind, Operator                   string
 	Began                            time.Time
 }
 
@@ -199,16 +199,29 @@ func (r historyRow) isFinal() bool {
 // histories has the rows of each stack, newest first.
 type histories map[string][]historyRow
 
-// of returns the newest row of a push in each stack, unless a command has deployed the commit again.
+// of returns the decisive row of a push in each stack, unless a command has deployed the commit again.
 func (h histories) of(p *push) map[string]historyRow {
 	newest := map[string]historyRow{}
 	for stack, rows := range h {
-		at := slices.IndexFunc(rows, func(r historyRow) bool { return strings.Contains(r.Revision, p.commit) })
+		at := decisiveRow(rows, p.commit)
 		if at >= 0 && rows[at].Operator == "" && !rows[at].Began.Before(p.at) {
 			newest[stack] = rows[at]
 		}
 	}
 	return newest
+}
+
+// decisiveRow returns the index of a commit's newest row, or -1. Once the commit has succeeded, its result
+// does not depend on other images, secrets or variables that fail.
+func decisiveRow(rows []historyRow, commit string) int {
+	ofCommit := func(r historyRow) bool { return strings.Contains(r.Revision, commit) }
+	at := slices.IndexFunc(rows, func(r historyRow) bool {
+		return ofCommit(r) && (r.outcome() == "succeeded" || r.Kind != "redeploy" && r.Kind != "variables")
+	})
+	if at >= 0 && rows[at].outcome() == "succeeded" {
+		return at
+	}
+	return slices.IndexFunc(rows, ofCommit)
 }
 
 // readHistory also verifies that no final outcome has been rewritten.
