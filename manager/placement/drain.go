@@ -38,7 +38,7 @@ func (p *Placer) MustStop(view *store.View, node swarm.NodeID, read func(swarm.S
 			stops = append(stops, fmt.Sprintf("%s/%s: it will not be restarted because the newer revision of this replica failed", name, swarm.SlotName(task.Service.Name(), task.Slot)))
 			continue
 		}
-		service, found := ServiceOf(stackView, task)
+		service, found := restartsAs(stackView, task)
 		if !found || service.Mode.PerNode() {
 			continue
 		}
@@ -149,7 +149,7 @@ func LeftBehind(view *store.View, node swarm.NodeID, stops []string, read func(s
 		if err != nil {
 			continue
 		}
-		service, found := ServiceOf(stackView, task)
+		service, found := restartsAs(stackView, task)
 		fitsElsewhere := func() bool {
 			return slices.ContainsFunc(view.Nodes(), func(other swarm.Node) bool { return other.ID != node && service.Fits(&other) })
 		}

@@ -20,7 +20,7 @@ func (p *Placer) Unsuited(view *store.View, tasks []swarm.Task, volumes []swarm.
 		if err != nil {
 			return "", err
 		}
-		service, found := ServiceOf(stackView, task)
+		service, found := restartsAs(stackView, task)
 		if !found {
 			continue
 		}

@@ -148,6 +148,15 @@ func ServiceOf(stackView reconciler.View, task swarm.Task) (swarm.Service, bool)
 	return swarm.Service{}, false
 }
 
+// restartsAs is ServiceOf for a task's successor. A replica whose revision was superseded or renamed
+// restarts with the healthy one until a rollout reaches it.
+func restartsAs(stackView reconciler.View, task swarm.Task) (swarm.Service, bool) {
+	if service, found := ServiceOf(stackView, task); found || task.Run != nil {
+		return service, found
+	}
+	return stackView.Healthy.Service(task.Service.Name())
+}
+
 // lastTask returns the most recent task in the same slot that was assigned to a node, or the zero
 // Task.
 func lastTask(tasks []swarm.Task, slotTask swarm.Task) (last swarm.Task) {

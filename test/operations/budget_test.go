@@ -47,6 +47,12 @@ func (w *world) outlastsRename(k container, service string) bool {
 	return sameService && slices.Contains(names, former) && w.before.stack(k.stack()).Name == ""
 }
 
+// runsService reports whether a container belongs to a service. After a rollback across a rename, its
+// environment has the stack's former name.
+func (w *world) runsService(k container, service string) bool {
+	return k.service() == service || strings.HasPrefix(k.id, service+".") || w.outlastsRename(k, service)
+}
+
 // checkBudget verifies that each member that stopped during the step did so while all others served.
 func (w *world) checkBudget() {
 	before := maps.Clone(w.groups)
@@ -72,8 +78,7 @@ func (w *world) checkBudget() {
 		for _, service := range sortedKeys(w.groups) {
 			serving := map[string]bool{}
 			for _, k := range append(stop.others, stop.container) {
-				// After a rollback across a rename, the container's environment has the stack's former name.
-				if k.service() == service || strings.HasPrefix(k.id, service+".") || w.outlastsRename(k, service) {
+				if w.runsService(k, service) {
 					serving[strings.TrimSuffix(service+"."+k.slot, ".")] = true
 				}
 			}

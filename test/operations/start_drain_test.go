@@ -56,7 +56,10 @@ func emptiesNodes(w *world, c *command) (problem string) {
 		left := func() bool {
 			return !slices.ContainsFunc(w.of(k.service()), func(now container) bool { return now.node == k.node })
 		}
-		replaced := func() bool { return w.count(k.service()) >= min(w.before.count(k.service()), w.wanted(k.service())) }
+		service := w.currentName(k.service())
+		replaced := func() bool {
+			return w.countAcrossRename(w.running, service) >= min(w.countAcrossRename(w.before.running, service), w.wanted(service))
+		}
 		nowhere := skipIf(len(active) == 0, "no node is active")
 		if left() {
 			w.applies("drain")
@@ -66,7 +69,7 @@ func emptiesNodes(w *world, c *command) (problem string) {
 		}
 		if replaced() {
 			w.applies("drain replacement")
-		} else if w.applies("drain replacement", nowhere, w.skipInOutage(), skipIf(c.warnsOfStop(k.service()), "the command warned that the replica stops"),
+		} else if w.applies("drain replacement", nowhere, w.skipInOutage(), skipIf(c.warnsOfStop(service), "the command warned that the replica stops"),
 			w.skipInOverlap()) && !w.eventually(replaced) {
 			w.fail("drain replacement", "%s has left %s, and does not run elsewhere", k.replica(), k.node)
 		}
@@ -84,6 +87,28 @@ func (c *command) warnsOfStop(service string) bool {
 // lacksMember reports whether a quorum group has fewer containers than it should.
 func (w *world) lacksMember(group string) bool {
 	return group != "" && slices.ContainsFunc(sortedKeys(w.groups), func(service string) bool {
-		return w.groups[service] == group && w.count(service) < w.wanted(service)
+		name := w.currentName(service)
+		return w.groups[service] == group && w.countAcrossRename(w.running, name) < w.wanted(name)
 	})
+}
+
+// currentName returns the name that status has for a service whose containers may have outlasted a rename.
+func (w *world) currentName(service string) string {
+	for _, k := range w.before.of(service) {
+		for _, st := range w.status.Stacks {
+			if name := st.Name + strings.TrimPrefix(service, k.stack()); w.outlastsRename(k, name) {
+				return name
+			}
+		}
+	}
+	return service
+}
+
+func (w *world) countAcrossRename(containers []container, service string) (count int) {
+	for _, k := range containers {
+		if w.runsService(k, service) {
+			count++
+		}
+	}
+	return count
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/util/bytesize"
 	"github.com/gitswarm/gitswarm/internal/util/errtext"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/internal/state"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -184,11 +185,28 @@ func (c *Controller) checkMovable(ctx context.Context, view *store.View, move vo
 	}
 	users := move.Affected(c.state.MountedOn(view, move.Node, move.Volumes))
 	for _, task := range users {
-		if _, replica := c.state.ServiceOfTask(view, task); task.Job || !replica {
+		if _, replica := c.serviceAfterMove(ctx, view, task); task.Job || !replica {
 			return nil, fmt.Errorf("task %s is using the volume, and a move would interrupt it; wait until it finishes", task.ID)
 		}
 	}
 	return users, c.checkOneMember(ctx, view, users)
+}
+
+// serviceAfterMove returns the definition with which a task starts again. If its own was superseded or
+// renamed, that is the healthy one, provided that this changes neither its image nor its volumes.
+func (c *Controller) serviceAfterMove(ctx context.Context, view *store.View, task swarm.Task) (swarm.Service, bool) {
+	if service, found := c.state.ServiceOfTask(view, task); found || task.Run != nil {
+		return service, found
+	}
+	record, _ := view.Stack(task.Service.Stack())
+	healthy, contentErr := c.state.Content(ctx, record.Healthy.Content)
+	spec, specErr := c.state.SpecOf(ctx, task)
+	service, found := healthy.Service(task.Service.Name())
+	if contentErr != nil || specErr != nil || !found {
+		return service, false
+	}
+	sameImage := spec.Image == service.Task.Image && spec.Manifest == service.Task.Manifest
+	return service, sameImage && slices.Equal(c.state.MountedBy(view, task), ownership.Mounted(record.Name, service.Task))
 }
 
 // measureTimeout limits how long nodes may take to measure volume sizes.

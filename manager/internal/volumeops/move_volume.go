@@ -139,7 +139,7 @@ func (c *Controller) reviveOnSwitchover(ctx context.Context, move volumes.Move) 
 // the downtime.
 func (c *Controller) pullImages(ctx context.Context, view *store.View, tasks []swarm.Task, to swarm.NodeID) error {
 	for _, task := range tasks {
-		service, found := c.state.ServiceOfTask(view, task)
+		service, found := c.serviceAfterMove(ctx, view, task)
 		if !found {
 			continue
 		}
