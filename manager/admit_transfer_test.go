@@ -259,3 +259,14 @@ func TestAnotherEnvironmentIsNotToldToMountTheVolume(t *testing.T) {
 		t.Errorf("got the problem %+v", p)
 	}
 }
+
+func TestARollbackOntoAMovedDatabaseAdvisesARevert(t *testing.T) {
+	s := siteBeforeMove(t, withDatabase("{}"))
+	s.pushAndApprove(map[string]string{"shop/compose.yaml": web("1", ""), "next/compose.yaml": withDatabase(wasShopVolume)})
+	s.healthy("next")
+	s.moveIsOver()
+	_, err := s.manager.Rollback(t.Context(), "shop", "", "ana")
+	if err == nil || !strings.HasSuffix(err.Error(), "revert the commit that moved it to stack next") {
+		t.Errorf("rollback = %v, want a refusal that advises a revert", err)
+	}
+}

@@ -39,6 +39,9 @@ func (k Cluster) checkPair(c Change, w, other Writer) (risks []swarm.Risk, _ *Re
 			same, data = w.SameApplication(other.Writer) && k.mayMeet(w, other), "the host directory "+mount.Source
 			remedy += "; if each has its own directory, constrain them to different nodes"
 		}
+		if c.Rollback { // an earlier revision cannot be edited
+			remedy = fmt.Sprintf("to move the data back, revert the commit that moved it to stack %s", other.Stack)
+		}
 		risk := c.risk(swarm.RiskSecondWriter, w.Service.Name, mount.WrittenData(w.Stack)+" "+string(other.ID()),
 			"%s would write %s while %s does too", w.Service.Name, data, other.ID())
 		switch {
