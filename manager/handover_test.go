@@ -6,8 +6,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gitswarm/gitswarm/gitsync/compose/routes/overlap"
 	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/manager/claims"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -207,9 +209,7 @@ func TestAFailedMoveResumesAfterItsGiverWasChanged(t *testing.T) {
 			})
 			s.untilMoveFailed()
 			change(s)
-			view := s.config.Store.View()
-			load := func(digest swarm.Digest) (*swarm.Stack, error) { return s.manager.content(t.Context(), digest) }
-			if page := fmt.Sprint(status.New(status.Read(view, view.Now(), load)).Problems); !strings.Contains(page, "stack next failed") {
+			if page := s.statusProblems(); !strings.Contains(page, "stack next failed") {
 				t.Errorf("status gives no reason: %s", page)
 			}
 			s.pushMove(map[string]string{"next/compose.yaml": frontends(frontend("web", "0s", 1) + "    hostname: fixed\n")})
@@ -274,6 +274,76 @@ func TestASiteLeavesAStackThatKeepsFailing(t *testing.T) {
 			s.siteIsAt("next/app")
 		})
 	}
+}
+
+func (s *site) statusProblems() string {
+	view := s.config.Store.View()
+	load := func(digest swarm.Digest) (*swarm.Stack, error) { return s.manager.content(s.Context(), digest) }
+	snapshot := status.Read(view, view.Now(), load)
+	snapshot.Hosts = func(id swarm.ServiceID, routes []swarm.Route) error {
+		_, err := claims.Hosts(id, routes, nil, view.Endpoints(), nil, overlap.Hides)
+		return err
+	}
+	return fmt.Sprint(status.New(snapshot).Problems)
+}
+
+func (s *site) rollBack(stack swarm.StackName) {
+	s.Helper()
+	_, err := s.manager.Rollback(s.Context(), stack, "", "ana")
+	must(s.T, err)
+}
+
+func TestAFailingStackStaysOperableWithoutItsMovedSite(t *testing.T) {
+	site, plain := web("1", serviceWith("app", siteKeys)), web("1", serviceWith("app", ""))
+	both := strings.Replace(siteKeys, "site1.test", "[site1.test, own.test]", 1)
+	s := siteBeforeMove(t, web("1", serviceWith("app", both+"environment: [KEY], ")))
+	s.withAgentPaused(func() {
+		broken := serviceWith("app", "command: [a], x-gitswarm: {http: {host: own.test, port: 80}}, ")
+		s.pushAndApprove(map[string]string{"shop/compose.yaml": web("1", broken), "next/compose.yaml": site})
+		s.crashes("shop/app")
+	})
+	s.headExitsWith(status.CodeFailed)
+	s.healthy("next")
+	for _, operate := range []func(){
+		func() { s.changeVariables(control.VariablesRequest{Set: map[string]string{"KEY": "new"}}) },
+		func() { must(t, s.manager.Restart(t.Context(), "shop", nil, "ana")) },
+		func() { s.rollBack("shop") },
+	} {
+		id := s.config.Store.View().LastChange() + 1
+		operate()
+		s.until("the operation has succeeded", func(v *store.View) bool {
+			change, found := v.Change(id)
+			return found && change.State().Outcome == changelog.Succeeded
+		})
+		s.siteIsAt("next/app")
+		if e, _ := s.config.Store.View().Endpoint("shop/app"); !slices.Equal(e.Routes[0].Rule.Hosts(), []string{"own.test"}) {
+			t.Errorf("routes = %v, want own.test", e.Routes)
+		}
+		if page := s.statusProblems(); strings.Contains(page, "domain-conflict") {
+			t.Errorf("status reports a conflict: %s", page)
+		}
+	}
+	s.pushAndApprove(map[string]string{"next/compose.yaml": plain, "third/compose.yaml": site})
+	s.healthy("third")
+	s.siteIsAt("third/app")
+	s.pushAndApprove(map[string]string{"third/compose.yaml": plain})
+	s.siteIsAt("shop/app")
+}
+
+func TestTwoRollbacksUndoTheMoveOfASite(t *testing.T) {
+	s := handoverSite(t)
+	s.pushMove(map[string]string{
+		"shop/compose.yaml":  frontends(frontend("web", "0s", 0), frontend("side", "0s", 0)),
+		"other/compose.yaml": frontends(frontend("web", "0s", 1)),
+	})
+	s.untilServedBy("other/web")
+	s.rollBack("shop")
+	s.until("the rollback waits", func(*store.View) bool { return s.record("shop").Rollout.Phase == swarm.PhaseWaiting })
+	if page := s.statusProblems(); !strings.Contains(page, "also roll back stack other") || strings.Contains(page, "retry") {
+		t.Errorf("status does not advise the second rollback: %s", page)
+	}
+	s.rollBack("other")
+	s.siteIsAt("shop/web")
 }
 
 func TestASiteMovesBetweenSources(t *testing.T) {

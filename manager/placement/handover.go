@@ -212,7 +212,7 @@ func (h *handovers) outgoing(dropped ...claim) (all []move) {
 		}
 		wanted := append(h.wanted(other.Name, h.content(other.Head)), h.wanted(other.Name, h.content(other.Accepted))...)
 		moves := h.moves(dropped, except(wanted, h.served(*other))...)
-		all = append(all, slices.DeleteFunc(moves, func(m move) bool { return !h.canMove(m, other) })...)
+		all = append(all, slices.DeleteFunc(moves, func(m move) bool { return !h.canMove(m, other) || h.ceded(m) })...)
 	}
 	return all
 }
@@ -248,6 +248,28 @@ func (h *handovers) failedAlone(giver swarm.StackRecord) bool {
 	added := except(h.wanted(giver.Name, h.content(giver.Head)), h.served(giver))
 	takes := func(m move) bool { return m.from.service.Stack() != giver.Name }
 	return !slices.ContainsFunc(h.moves(slices.Concat(h.others(), h.served(h.stack.Record)), added...), takes)
+}
+
+// ceded reports whether a stack wants a claim only because it still runs a revision from before the claim moved
+// to another stack. It runs without the claim for as long as the other stack has it.
+func (h *handovers) ceded(m move) bool {
+	former, holder := h.record(m.to.service.Stack()), h.record(m.from.service.Stack())
+	if hasReturned(former) || !h.exclusive(m) || !h.droppedInGit(m.to) {
+		return false
+	}
+	had := slices.ContainsFunc(h.wanted(former.Name, h.content(former.Healthy)), m.to.same)
+	return had && !h.gives(m, h.content(holder.Healthy))
+}
+
+// droppedInGit reports whether the newest commit of a claim's stack does not request it, or cannot be loaded.
+func (h *handovers) droppedInGit(c claim) bool {
+	record := h.record(c.service.Stack())
+	head, planned := h.stack.Planned[record.Name]
+	if !planned {
+		head = h.content(record.Head)
+	}
+	hasCommit := head != nil || record.Problem != nil
+	return hasCommit && !slices.ContainsFunc(h.wanted(record.Name, head), c.same)
 }
 
 // returns reports whether this stack takes a claim back from a rollout that got it and then failed.

@@ -9,14 +9,14 @@ import (
 )
 
 // obstacles returns why this stack cannot begin to take over claims: the giver's part of the move still
-// waits, or another receiver comes first.
+// waits or has yet to be rolled back, or another receiver comes first.
 func (h *handovers) obstacles() (found []string) {
 	own := h.stack.Record
 	for _, m := range h.incoming(except(h.wanted(own.Name, h.stack.Accepted), h.served(own))...) {
 		giver := h.record(m.from.service.Stack())
 		asks := giver.Problem != nil && giver.Problem.Kind == swarm.ProblemApproval
 		switch {
-		case !h.exclusive(m), h.returns(m):
+		case !h.exclusive(m), h.returns(m), h.ceded(m):
 		case h.offered(m):
 			if rival := h.rival(m.to); rival != "" {
 				found = append(found, refusal(m.to, rival).Why)
@@ -28,6 +28,9 @@ func (h *handovers) obstacles() (found []string) {
 			}
 			found = append(found, fmt.Sprintf("%s still serves %s, because the change to stack %s %s; see `gitswarm status %[3]s`",
 				m.from.service, m.from, giver.Name, state))
+		case isRollback(own) && h.droppedInGit(m.to):
+			found = append(found, fmt.Sprintf("%s now serves %s; also roll back stack %s to a change before the move "+
+				"(see `gitswarm history %[3]s`), or revert the commit", m.from.service, m.from, giver.Name))
 		}
 	}
 	return slices.Compact(found)

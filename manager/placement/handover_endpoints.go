@@ -19,7 +19,7 @@ const portRouteLinger = time.Minute
 type division struct {
 	target    reconciler.Destination
 	endpoints map[swarm.ServiceID]swarm.Endpoint // the claims of target's services, and the other endpoints that lose some
-	retains   bool                               // a service keeps a claim only until another stack takes it
+	pending   bool                               // an endpoint changes when another stack takes or releases a claim
 }
 
 // divide gives the services of a target their claims, except those whose moves are not due.
@@ -35,7 +35,9 @@ func (h *handovers) divide(target reconciler.Destination, due func(m move, dropp
 
 	var withheld, taken []claim
 	for _, c := range except(wanted, served) {
-		if given, ok := h.take(c, served, dropped, due); ok {
+		if slices.ContainsFunc(h.incoming(c), h.ceded) {
+			withheld, d.pending = append(withheld, c), true
+		} else if given, ok := h.take(c, served, dropped, due); ok {
 			taken = append(taken, given...)
 		} else {
 			withheld = append(withheld, c)
@@ -58,7 +60,7 @@ func (h *handovers) divide(target reconciler.Destination, due func(m move, dropp
 		case awaited:
 			d.endpoints[c.service] = c.addTo(d.endpoints[c.service])
 		case slices.ContainsFunc(h.outgoing(c), func(m move) bool { return h.gives(m, &target.Stack) }):
-			d.endpoints[c.service], d.retains = c.addTo(d.endpoints[c.service]), true
+			d.endpoints[c.service], d.pending = c.addTo(d.endpoints[c.service]), true
 		}
 	}
 	taken = slices.DeleteFunc(taken, func(c claim) bool { return c.service.Stack() == target.Name && target.Keeps(c.service.Name()) })
@@ -217,5 +219,5 @@ func (h *handovers) assignEndpoints(target reconciler.Destination, contents []*s
 		d = h.divide(target, func(m move, dropped bool) bool { return m.from.service.Stack() == target.Name && due(m, dropped) })
 		h.placer.allocateEndpoints(h.view, d, contents, decide)
 	}
-	return len(problems) > 0 || d.retains
+	return len(problems) > 0 || d.pending
 }

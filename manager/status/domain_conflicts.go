@@ -18,7 +18,7 @@ func (s Snapshot) domainConflictProblems(r swarm.StackRecord) []Problem {
 	}
 	var texts []string
 	for _, service := range content.Services {
-		if err := s.Hosts(swarm.NewServiceID(r.Name, service.Name), service.Routes); err != nil {
+		if err := s.Hosts(swarm.NewServiceID(r.Name, service.Name), service.Routes); err != nil && s.conflictsInGit(r, service.Name) {
 			texts = append(texts, fmt.Sprintf("%s is not receiving HTTP requests yet: %v", service.Name, err))
 		}
 	}
@@ -29,6 +29,17 @@ func (s Snapshot) domainConflictProblems(r swarm.StackRecord) []Problem {
 		texts[0] += fmt.Sprintf(" (+%d more)", more)
 	}
 	return []Problem{{Code: codeDomainConflict, Subject: string(r.Name), Text: texts[0], Command: "gitswarm route ls"}}
+}
+
+// conflictsInGit reports whether a service's domain conflict is also in the newest commit. If it is not, the
+// domain has moved to another stack, and the service keeps serving its other domains.
+func (s Snapshot) conflictsInGit(r swarm.StackRecord, name string) bool {
+	head, _ := s.ContentOf(r.Head)
+	if head == nil {
+		return r.Problem == nil
+	}
+	service, _ := head.Service(name)
+	return s.Hosts(swarm.NewServiceID(r.Name, name), service.Routes) != nil
 }
 
 // handoverProblem explains a stack's sync state if a domain, alias or port that moves is the reason for it.

@@ -209,6 +209,11 @@ func (s Snapshot) rolledBackProblem(r swarm.StackRecord, stack Stack) Problem {
 	bad, why := failure.Revision, failure.Why
 	runs := shortCommit(swarm.Revision(stack.Revision))
 	if failure.IsManual() {
+		if r.Rollout.Phase == swarm.PhaseWaiting && r.Rollout.Why != "" {
+			problem := rolloutWaitProblem(r)
+			problem.Text = "the rollback to " + problem.Text
+			return problem
+		}
 		text := fmt.Sprintf("%s %s; now running %s", shortCommit(bad), why, runs)
 		command := "gitswarm retry " + stack.Name
 		if r.Preview == nil && r.Head.Variables != Target(r).Variables {
