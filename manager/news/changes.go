@@ -13,6 +13,9 @@ func (e *evaluation) changeOf(a *alert) (subject swarm.ChangeSubject) {
 	if e.Changes == nil {
 		return subject
 	}
+	if a.Event == swarm.NewsHealthy && a.rollout != 0 {
+		return a.Change // from successOf
+	}
 	for change := range e.Changes {
 		if e.reports(a, change) {
 			subject = subjectOf(change)
@@ -22,6 +25,30 @@ func (e *evaluation) changeOf(a *alert) (subject swarm.ChangeSubject) {
 		}
 	}
 	return subject
+}
+
+// successOf returns the change that deployed the revision of a stack's healthy rollout, if it has a record. It also
+// reports whether that change has not succeeded although the rollout has, as when it depends on another stack.
+func (e *evaluation) successOf(r swarm.StackRecord) (subject swarm.ChangeSubject, unconfirmed bool) {
+	if e.Changes == nil {
+		return subject, false
+	}
+	for change := range e.Changes {
+		part := change.Part(r.Name)
+		if part == nil || part.Key != changelog.KeyOf(r) || part.To.Revision != r.Rollout.To.Revision {
+			continue
+		}
+		rolledOut := part.Rollout == r.Rollout.ID
+		neededNoRollout := part.FirstRollout > r.Rollout.ID && len(part.Services) == 0
+		switch {
+		case part.State.Outcome != changelog.Succeeded:
+			recovered := part.State.Outcome.Final() && part.Ended.Before(r.Rollout.Over)
+			unconfirmed = unconfirmed || rolledOut && !recovered
+		case neededNoRollout, rolledOut && subject.ID == "": // later changes have only joined the rollout
+			subject = subjectOf(change)
+		}
+	}
+	return subject, unconfirmed && subject.ID == ""
 }
 
 func subjectOf(change *changelog.Change) swarm.ChangeSubject {

@@ -47,7 +47,10 @@ func (e *evaluation) addSubjects() {
 		commit := resolved(commitPrefix+name, !deployed(r), swarm.Notification{Stack: r.Name, Revision: to.Revision, Author: to.Author})
 		commit.rollout = r.Rollout.ID
 		commit.state, commit.silent = healthyPrefix+string(to.Revision), failing // the replicas' alert reports that recovery
-		if key := replicasPrefix + name; !e.Coded || !r.IsStopped() {            // a stopped stack lacks no replicas
+		if e.changed(commit) {
+			commit.Change, commit.undecided = e.successOf(r)
+		}
+		if key := replicasPrefix + name; !e.Coded || !r.IsStopped() { // a stopped stack lacks no replicas
 			starting := e.notified[key] == "" && e.Now.Before(r.Stop.Started.Add(status.StartGrace)) // Told may predate the stop
 			replicas := resolved(key, r.Removing || r.Frozen() || starting, swarm.Notification{Stack: r.Name, Revision: to.Revision})
 			if failing { // Told is the stack's runtime after the debouncing of status.Snapshot.NewsOf
@@ -237,6 +240,8 @@ func (e *evaluation) commitAlert(r swarm.StackRecord, p status.Problem, event sw
 	case p.AboutNewestCommit():
 	case a.problem.ID != "" || phase == swarm.PhaseHealthy || phase == swarm.PhaseNone || r.Removing || r.IsStopped():
 		return nil
+	case event == swarm.NewsRolledBack && phase == swarm.PhaseWaiting:
+		return nil // the problem is about an earlier rollout
 	case hasPendingCommit(r):
 		return nil // a newer commit is on its way, and the rollout's alert must not come back meanwhile
 	default:
