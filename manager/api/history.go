@@ -96,7 +96,8 @@ func (s *Server) rollbackRequest(ctx context.Context, stack swarm.StackName, to 
 		return control.Switch{}, NotFound(fmt.Sprintf("stack %s has no change %s", stack, to), remedy)
 	}
 	rollout, state := history.Target(record, *part)
-	if state != control.RollbackAvailable {
+	endsFailure := state == control.RollbackCurrent && history.RolledBack(record) // as a rollback without an ID does
+	if state != control.RollbackAvailable && !endsFailure {
 		return control.Switch{}, Conflict(fmt.Sprintf("cannot roll back %s to %s: %s", stack, to, unavailable[state]), remedy)
 	}
 	return control.Switch{Rollout: rollout}, nil

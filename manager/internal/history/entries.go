@@ -106,7 +106,7 @@ func entryOf(c *changelog.Change, part changelog.Part, stack swarm.StackRecord, 
 		Plan: part.Approval.Plan, ApprovedBy: part.Approval.By, Approved: optional(part.Approval.At),
 	}
 	if at := slices.IndexFunc(rollouts, func(r status.Rollout) bool { return r.ID == part.Rollout }); at >= 0 {
-		entry.Rollout = rollouts[at]
+		entry.Rollout = withDetails(entry.Rollout, rollouts[at])
 	}
 	if len(part.Services) > 0 && part.Rollout == 0 { // released clients attribute an entry without an operator to its commit
 		entry.Operator = c.Summary
@@ -117,6 +117,16 @@ func entryOf(c *changelog.Change, part changelog.Part, stack swarm.StackRecord, 
 	}
 	_, entry.Rollback = Target(stack, part)
 	return entry
+}
+
+// withDetails adds what only the rollout has to a recorded entry. Changes with the same content share a rollout,
+// which has the start of the first one and the commit of the last one.
+func withDetails(recorded, rollout status.Rollout) status.Rollout {
+	rollout.Revision, rollout.Author, rollout.Subject = recorded.Revision, recorded.Author, recorded.Subject
+	if rollout.Began.Before(recorded.Began) {
+		rollout.Began, rollout.Over = recorded.Began, recorded.Over
+	}
+	return rollout
 }
 
 func optional(t time.Time) *time.Time {

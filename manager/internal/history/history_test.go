@@ -372,3 +372,36 @@ func TestRollbackTargets(t *testing.T) {
 		}
 	}
 }
+
+func TestTheServingVersionIsCurrentAfterAFailedRollback(t *testing.T) {
+	good, bad := swarm.Rendered{Content: "good"}, swarm.Rendered{Content: "bad"}
+	for phase, want := range map[swarm.Phase]control.RollbackState{
+		swarm.PhaseRolledBack: control.RollbackCurrent, swarm.PhasePaused: control.RollbackAvailable,
+	} {
+		stack := swarm.StackRecord{
+			Accepted: bad, Healthy: good, Rollout: swarm.Rollout{ID: 3, To: bad, Phase: phase},
+			Quarantine: []swarm.Quarantined{{Content: good.Content, Manual: true}, {Content: bad.Content}},
+			History:    []swarm.Ended{{ID: 2, To: good, Phase: swarm.PhaseHealthy}, {ID: 1, To: bad, Phase: swarm.PhaseSuperseded}},
+		}
+		_, failed := history.Target(stack, changelog.Part{Rollout: 1})
+		_, healthy := history.Target(stack, changelog.Part{Rollout: 2})
+		if failed != control.RollbackUndeployed || healthy != want {
+			t.Errorf("%s: the failed version is %s, and the healthy one is %s", phase, failed, healthy)
+		}
+	}
+}
+
+func TestChangesThatShareARolloutKeepTheirRevisionAndTime(t *testing.T) {
+	first, last := swarm.Rendered{Revision: "main@sha1:a1", Subject: "first"}, swarm.Rendered{Revision: "main@sha1:b2", Subject: "revert"}
+	shared := swarm.Ended{ID: 1, To: last, Phase: swarm.PhaseHealthy, Began: time.Unix(0, 0)}
+	snap := status.Snapshot{Stacks: []swarm.StackRecord{{
+		Name: "shop", Rollout: swarm.Rollout{Phase: swarm.PhaseHealthy}, History: []swarm.Ended{shared},
+	}}}
+	for i, to := range []swarm.Rendered{first, last} {
+		change := &changelog.Change{Began: time.Unix(int64(i), 0), Parts: []*changelog.Part{{Key: "shop", To: to, Rollout: 1}}}
+		got := history.Describe(snap, change).Stacks[0]
+		if got.Revision != string(to.Revision) || got.Subject != to.Subject || !got.Began.Equal(change.Began) {
+			t.Errorf("%s is listed as %+v", to.Subject, got)
+		}
+	}
+}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -24,10 +25,11 @@ func Target(stack swarm.StackRecord, part changelog.Part) (uint64, control.Rollb
 		content = currentDigest(stack, part)
 		at = slices.IndexFunc(stack.History, func(e swarm.Ended) bool { return e.To.Content == content })
 	}
+	failedSince := content == stack.Accepted.Content && acceptedHasFailed(stack)
 	switch {
-	case !deployed, content == "", part.Removes:
+	case !deployed, failedSince, content == "", part.Removes:
 		return 0, control.RollbackUndeployed
-	case content == stack.Accepted.Content:
+	case content == stack.Accepted.Content, content == stack.Healthy.Content && RolledBack(stack):
 		return 0, control.RollbackCurrent
 	case at >= 0:
 		return stack.History[at].ID, control.RollbackAvailable
@@ -35,6 +37,16 @@ func Target(stack swarm.StackRecord, part changelog.Part) (uint64, control.Rollb
 		return 0, control.RollbackAvailable
 	}
 	return 0, control.RollbackExpired
+}
+
+// RolledBack reports whether the accepted revision has failed, and all services have returned to the last healthy one.
+func RolledBack(stack swarm.StackRecord) bool {
+	keepsContainers := changelog.OfPhase(stack.Rollout.Phase, "").Outcome == changelog.Failed || stack.Rollout.Groups != nil
+	return acceptedHasFailed(stack) && !keepsContainers
+}
+
+func acceptedHasFailed(stack swarm.StackRecord) bool {
+	return revisions.Base(stack).Content != stack.Accepted.Content
 }
 
 // currentDigest returns the digest that a part's content has now. A part without a rollout, such as a scale,
