@@ -41,17 +41,22 @@ func (s *site) wantOutcome(id changelog.ID, want changelog.Outcome) (change chan
 // wantExitCode waits for a commit as `status --wait --revision` does.
 func (s *site) wantExitCode(commit changelog.Change, want int) {
 	s.Helper()
+	s.wantGoalExitCode(status.Goal{Revision: commit.Revision.Commit()}, want)
+}
+
+func (s *site) wantGoalExitCode(goal status.Goal, want int) {
+	s.Helper()
 	var outcome status.Outcome
 	s.until("the wait has ended", func(v *store.View) (ended bool) {
 		load := func(digest swarm.Digest) (*swarm.Stack, error) { return s.manager.content(s.Context(), digest) }
 		snap, seen := status.Read(v, v.Now(), load), status.Progress{}
 		snap.Changes = v
-		seen.Add(snap, commit.Revision.Commit())
-		outcome, _, ended = snap.JudgeAll(status.Goal{Revision: commit.Revision.Commit()}, seen)
+		seen.Add(snap, goal.Revision)
+		outcome, _, ended = snap.JudgeAll(goal, seen)
 		return ended
 	})
 	if outcome.Code != want {
-		s.Fatalf("the wait for %s ended with %+v, want exit code %d", commit.ID, outcome, want)
+		s.Fatalf("the wait for %+v ended with %+v, want exit code %d", goal, outcome, want)
 	}
 }
 
@@ -76,6 +81,10 @@ func TestEachCommandIsOneChange(t *testing.T) {
 	recorded(changelog.Restart, s.manager.Restart(ctx, "shop", nil, "ana"))
 	_, err := s.manager.Rollback(ctx, "shop", "", "ana")
 	recorded(changelog.Rollback, err)
+	for range 2 { // to the newest commit, and back again
+		_, err = s.manager.Rollback(ctx, "shop", "", "ana")
+		recorded(changelog.Rollback, err)
+	}
 	recorded(changelog.Retry, s.manager.Retry(ctx, "shop", "ana"))
 	_, err = s.manager.ChangeVariables(ctx, "shop", control.VariablesRequest{Set: map[string]string{"KEY": "new"}}, "ana")
 	recorded(changelog.Variables, err)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -52,7 +53,10 @@ func (m *Manager) switchRevision(ctx context.Context, record swarm.StackRecord, 
 	}
 	m.allocating.Lock() // else a step between the two would find that it has to wait
 	defer m.allocating.Unlock()
-	if err := m.admitAs(ctx, store.Command{By: by, Operate: &store.Operate{Stack: name, Retry: true}}, approval); err != nil {
+	retry := store.Command{
+		By: by, Operate: &store.Operate{Stack: name, Retry: true}, Change: &changelog.Request{RollsBack: !request.Retry},
+	}
+	if err := m.admitAs(ctx, retry, approval); err != nil {
 		return "", err
 	}
 	return record.Head.Revision, m.skipBackoff(ctx, name)

@@ -150,6 +150,8 @@ type Request struct {
 	Summary string       `cbor:"2,keyasint,omitempty"`
 	Plan    string       `cbor:"3,keyasint,omitempty"` // that the command's user approved with it
 	Risks   []swarm.Risk `cbor:"4,keyasint,omitempty"` // of that plan
+
+	RollsBack bool `cbor:"5,keyasint,omitempty"` // the command is a retry that was requested as a rollback
 }
 
 // Settlement is the leader's verdict on a part whose cause is Settling.

@@ -8,7 +8,8 @@ import (
 
 // followJoint corrects the state of a part for the other stacks that it deploys together with.
 func (p *Part) followJoint(kind Kind, stack Stack, state State) State {
-	if kind != Commit && kind != Retry || p.To.Revision != stack.Head.Revision {
+	deploysHead := kind == Commit || kind == Retry || kind == Rollback && p.To.Content == stack.Head.Content
+	if !deploysHead || p.To.Revision != stack.Head.Revision {
 		return state
 	}
 	released := p.Accepted() || p.State.Outcome == Running

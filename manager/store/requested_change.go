@@ -23,7 +23,7 @@ func (ch *change) requestedChange(before *View, c Command) changelog.Change {
 	case c.PutVariables != nil:
 		return ch.variablesChange(*c.PutVariables)
 	case c.Operate != nil:
-		return ch.operatorChange(*c.Operate)
+		return ch.operatorChange(*c.Operate, *c.Change)
 	case c.AcceptStacks != nil && c.AcceptStacks.Source != "":
 		return commitChange(before, *c.AcceptStacks, *c.Change)
 	case c.AcceptStacks != nil:
@@ -95,7 +95,7 @@ func (ch *change) variablesChange(p PutVariables) changelog.Change {
 	return changelog.Change{Kind: changelog.Variables, Summary: p.Summary, Source: record.Source, Parts: []*changelog.Part{part}}
 }
 
-func (ch *change) operatorChange(o Operate) changelog.Change {
+func (ch *change) operatorChange(o Operate, request changelog.Request) changelog.Change {
 	record, _ := ch.view().Stack(o.Stack)
 	part := &changelog.Part{Stack: o.Stack, To: record.Accepted}
 	if record.Healthy.Content != "" && record.Rollout.Phase.Ended() {
@@ -115,6 +115,8 @@ func (ch *change) operatorChange(o Operate) changelog.Change {
 		part.Services, part.FirstRollout = o.Restart, record.Rollout.ID+1
 		c.Kind, c.Summary = changelog.Restart, "restart "+strings.Join(o.Restart, ", ")
 		return c
+	case o.Retry && request.RollsBack:
+		c.Kind, c.Summary, part.To = changelog.Rollback, "roll back to "+record.Head.Revision.Short(), record.Head
 	case o.Retry:
 		c.Kind, c.Summary, part.To = changelog.Retry, "retry "+record.Head.Revision.Short(), record.Head
 	case o.Rollback != nil:
