@@ -29,6 +29,7 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync/compose/composetest"
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/security/seal"
+	"github.com/gitswarm/gitswarm/internal/testhook"
 	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/internal/testutil/ramdisk"
 	"github.com/gitswarm/gitswarm/manager/blobs"
@@ -98,7 +99,7 @@ func newSite(t *testing.T) *site {
 	s.client = transport
 	s.config = Config{
 		Node: "n1", Store: state, Blobs: kept, Registry: client, Syncer: gitsync.New(gitsync.Config{Dir: filepath.Join(dir, "git")}),
-		Limits: compose.Limits{Wall: waitTimeout, Memory: 1 << 40}, // room for a busy machine and for the race detector
+		Limits: inProcessLimits(),
 	}
 	s.git(dir, "init", "-q", "-b", "main", s.repo)
 	s.lead()
@@ -484,4 +485,12 @@ func TestAGrantThatIsTakenBackIsHeededByTheNextLeader(t *testing.T) {
 	s.config.Grants = []swarm.Grant{{Stack: "shop", Rule: "privileged"}}
 	s.lead()
 	s.healthy("shop")
+}
+
+// inProcessLimits loads Compose files without the sandbox, whose start costs more than most of these tests.
+// The tests of gitsync/compose and the end-to-end tests use the sandbox.
+func inProcessLimits() compose.Limits {
+	limits := compose.Limits{Wall: waitTimeout}
+	testhook.LoadInProcess.(func(*compose.Limits))(&limits)
+	return limits
 }
