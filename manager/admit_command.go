@@ -73,7 +73,7 @@ func (r *renderer) proposalOf(ctx context.Context, command store.Command, given 
 		if isLeaving(now) && !isLeaving(old) && old.Accepted.Content != "" && old.Preview == nil {
 			p.removed = append(p.removed, old)
 		}
-		if now.Removing && old.Held() && old.Admission != nil {
+		if now.Removing && waitsAfterAdmission(old) {
 			p.released = append(p.released, old)
 		}
 		if now.Removing {
@@ -268,3 +268,6 @@ func (r *renderer) unseal(ctx context.Context, spec *swarm.TaskSpec) (bool, erro
 	spec.Mounts, spec.Files = slices.Clone(spec.Mounts), slices.DeleteFunc(slices.Clone(spec.Files), secretspec.IsRef)
 	return true, secretspec.Join(spec, secret)
 }
+
+// waitsAfterAdmission reports whether a stack's change was admitted, but may not begin yet.
+func waitsAfterAdmission(r swarm.StackRecord) bool { return r.Held() && r.Admission != nil }

@@ -53,10 +53,8 @@ func (m *Manager) switchRevision(ctx context.Context, record swarm.StackRecord, 
 	}
 	m.allocating.Lock() // else a step between the two would find that it has to wait
 	defer m.allocating.Unlock()
-	retry := store.Command{
-		By: by, Operate: &store.Operate{Stack: name, Retry: true}, Change: &changelog.Request{RollsBack: !request.Retry},
-	}
-	if err := m.admitAs(ctx, retry, approval); err != nil {
+	retry, change := &store.Operate{Stack: name, Retry: true}, &changelog.Request{RollsBack: !request.Retry}
+	if err := m.admitAs(ctx, store.Command{By: by, Operate: retry, Change: change}, approval); err != nil {
 		return "", err
 	}
 	return record.Head.Revision, m.skipBackoff(ctx, name)
