@@ -44,7 +44,7 @@ SLOW := ./cmd/gitswarm ./daemon ./gitsync ./gitsync/compose ./internal/migrate/c
 # One test for each core promise: rollback, zero downtime, failover, HTTPS, volumes and secrets.
 CORE_E2E := StackGoesBackAsAWhole|StartFirstNeverHasFewer|AnotherManagerLeads|TasksOfADeadWorker|FirstRouteServesHTTPS|VolumesKeepTheirData|SecretReachesOnly
 # Slow tests whose subject other tests in CI also cover. test/arch checks that each guarantee keeps one.
-NIGHTLY_E2E := SoakNoElection|SoakKilledManagers|PreviewsLeaveNothing|BadClientsDoNot|RealFilesRun|RealApplicationLoses|PopularAppLayouts|ObservabilityExample|ClockExample|GRPCInterop|CrashesAreReported|UpgradeReplacesEveryDaemon|DisasterRecoveryCommands|InstallationCommandsWork|KeyValueStoreOnACluster|GuestbookExample|WebsiteExample|DaemonOfAnotherBuild
+NIGHTLY_E2E := SoakNoElection|SoakKilledManagers|PreviewsLeaveNothing|BadClientsDoNot|RealFilesRun|RealApplicationLoses|PopularAppLayouts|ObservabilityExample|ClockExample|GRPCInterop|CrashesAreReported|UpgradeReplacesEveryDaemon|DisasterRecoveryCommands|InstallationCommandsWork|KeyValueStoreOnACluster|GuestbookExample|WebsiteExample|DaemonOfAnotherBuild|VolumeMoveKeepsEveryRow|MountThatIsTooLargeToUpload|RolloutsEndAsTheyWouldHave
 # The packages in which goroutines share the most state.
 CONCURRENT := ./internal/util/h2 ./internal/supervisor ./internal/wire
 TAGS := browser,builds,clustered,data,docker,h2spec,packages,upgrades,vm,workflows
@@ -63,7 +63,7 @@ CI_LONG := test-kernel + test-page-short
 CI_SHORT := $(filter-out $(CI_ALONE) $(CI_DAEMONS) $(CI_LONG),$(CI_static) $(CI_unit) $(CI_e2e) $(CI_model))
 CI_all := $(CI_ALONE) '$(CI_DAEMONS)' '$(CI_LONG) + $(CI_SHORT)'
 NIGHTLY_static := vet cross
-NIGHTLY_unit := race test-sops test-traefik test-h2spec
+NIGHTLY_unit := race test-history-costs test-sops test-traefik test-h2spec
 NIGHTLY_e2e := test-e2e-slow test-demos test-hosts test-page test-docker test-import test-upgrade test-packages test-shares test-data \
 	test-builds test-workflows test-vm demo-preview
 NIGHTLY_model := test-operations-new test-admission test-differential-long test-compose test-chaos test-clustered chaos soak
@@ -307,6 +307,9 @@ test-e2e-slow: setup-data ## the end-to-end tests that make ci leaves out (needs
 test-costs: setup ## Raft entries, fsyncs, processes, netlink messages and allocations per operation, against their budgets (needs root; about 2 minutes)
 	@scripts/setup --costs
 	@$(TEST) -timeout 20m -v ./test/costs
+
+.PHONY: test-history-costs
+test-history-costs: ## the cost of history and status with 100 and with 100,000 stored changes (about a minute)
 	@$(TEST) -v ./manager/internal/history -run TestCost -costs
 
 .PHONY: test-demos

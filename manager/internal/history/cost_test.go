@@ -41,7 +41,7 @@ func (c *cluster) grow(total int) {
 
 func TestCostDoesNotGrowWithStoredChanges(t *testing.T) {
 	if !*costs {
-		t.Skip("make test-costs runs this test")
+		t.Skip("make test-history-costs runs this test")
 	}
 	c := newCluster(t)
 	measure := func(changes int) (allocated []uint64, heap int64) {
