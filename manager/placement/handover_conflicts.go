@@ -30,7 +30,7 @@ func (h *handovers) obstacles() (found []string) {
 				m.from.service, m.from, giver.Name, state))
 		case isRollback(own) && h.droppedInGit(m.to):
 			found = append(found, fmt.Sprintf("%s now serves %s; also roll back stack %s to a change before the move "+
-				"(see `gitswarm history %[3]s`), or revert the commit", m.from.service, m.from, giver.Name))
+				"(see `gitswarm stack history %[3]s`), or revert the commit", m.from.service, m.from, giver.Name))
 		}
 	}
 	return slices.Compact(found)
