@@ -44,7 +44,7 @@ SLOW := ./cmd/gitswarm ./daemon ./gitsync ./gitsync/compose ./internal/migrate/c
 # One test for each core promise: rollback, zero downtime, failover, HTTPS, volumes and secrets.
 CORE_E2E := StackGoesBackAsAWhole|StartFirstNeverHasFewer|AnotherManagerLeads|TasksOfADeadWorker|FirstRouteServesHTTPS|VolumesKeepTheirData|SecretReachesOnly
 # Slow tests whose subject other tests in CI also cover. test/arch checks that each guarantee keeps one.
-NIGHTLY_E2E := SoakNoElection|SoakKilledManagers|PreviewsLeaveNothing|BadClientsDoNot|RealFilesRun|RealApplicationLoses|PopularAppLayouts|ObservabilityExample|ClockExample|GRPCInterop|CrashesAreReported|UpgradeReplacesEveryDaemon|DisasterRecoveryCommands|InstallationCommandsWork|KeyValueStoreOnACluster|GuestbookExample|WebsiteExample|DaemonOfAnotherBuild|VolumeMoveKeepsEveryRow|MountThatIsTooLargeToUpload|RolloutsEndAsTheyWouldHave
+NIGHTLY_E2E := SoakNoElection|SoakKilledManagers|PreviewsLeaveNothing|BadClientsDoNot|RealFilesRun|RealApplicationLoses|PopularAppLayouts|ObservabilityExample|ClockExample|GRPCInterop|CrashesAreReported|UpgradeReplacesEveryDaemon|DisasterRecoveryCommands|InstallationCommandsWork|KeyValueStoreOnACluster|GuestbookExample|WebsiteExample|DaemonOfAnotherBuild|VolumeMoveKeepsEveryRow|MountThatIsTooLargeToUpload|RolloutsEndAsTheyWouldHave|LiveDatabaseBackupRestores
 # The packages in which goroutines share the most state.
 CONCURRENT := ./internal/util/h2 ./internal/supervisor ./internal/wire
 TAGS := browser,builds,clustered,data,docker,h2spec,packages,upgrades,vm,workflows
@@ -56,9 +56,10 @@ CI_e2e := test-e2e-rest test-kernel test-builder test-upgrade-short test-page-sh
 CI_model := test-sim test-operations-short test-differential test-chaos-short
 # On one machine, stages with real daemons must not share the cores with much else: a starved daemon
 # misses heartbeats, and its containers time out. verify runs alone because it rewrites files, and
-# test and test-e2e-rest because they need every core.
+# test and test-e2e-rest because they need every core. The static checks use the time in which the daemons
+# wait, the heavy ones at the lowest priority.
 CI_ALONE := verify test test-e2e-rest
-CI_DAEMONS := test-costs test-operations-short + test-upgrade-short test-chaos-short demo
+CI_DAEMONS := test-costs test-operations-short + test-upgrade-short test-chaos-short demo + lint test-cross lint-scripts docs
 CI_LONG := test-kernel + test-page-short
 CI_SHORT := $(filter-out $(CI_ALONE) $(CI_DAEMONS) $(CI_LONG),$(CI_static) $(CI_unit) $(CI_e2e) $(CI_model))
 CI_all := $(CI_ALONE) '$(CI_DAEMONS)' '$(CI_LONG) + $(CI_SHORT)'
@@ -104,7 +105,7 @@ packages: ## build the packages and clients in dist/ (GOARCH=arm64 for ARM)
 .PHONY: lint
 lint: ## run golangci-lint and go vet
 	@scripts/conda-tools golangci-lint=golangci-lint=2.12.2
-	@scripts/lint $(TAGS)
+	@nice -n 19 scripts/lint $(TAGS)
 
 .PHONY: verify
 verify: ## format, tidy and regenerate; fails if that changes anything
@@ -225,7 +226,7 @@ docs: ## the manual as a static site with search, in site/
 
 .PHONY: test-cross
 test-cross: ## type-check the binaries for ARM, macOS and Windows
-	@GOGC=400 $(TEST) ./test/cross
+	@nice -n 19 env GOGC=400 $(TEST) ./test/cross
 
 .PHONY: vet
 vet: ## run go vet on the code that make lint leaves out
