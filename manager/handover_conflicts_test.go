@@ -66,3 +66,40 @@ func TestARemovedGiverNamesTheCanaryThatItWaitsFor(t *testing.T) {
 	s.pushAndApprove(map[string]string{"shop/compose.yaml": "", "data/compose.yaml": receiver})
 	s.untilStatusReports("being removed: kept for a rollback until the canary of stack data is promoted")
 }
+
+func TestAMoveWaitsUntilItsStoppedReceiverStarts(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		stopsFirst bool
+		exit       int
+		phase      swarm.Phase
+	}{
+		"stopped before the push":    {true, status.CodeHeld, swarm.PhaseWaiting},
+		"stopped during the rollout": {false, status.CodeFailed, swarm.PhaseRolledBack},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := siteBeforeMove(t, web("1", serviceWith("app", siteKeys)))
+			s.requireSite()
+			if c.stopsFirst {
+				must(t, s.manager.SetStopped(t.Context(), "data", true, "ana"))
+			}
+			receiver := serviceWith("app", siteKeys)
+			s.pushAndApprove(map[string]string{
+				"shop/compose.yaml": web("1", serviceWith("app", "")+serviceWith("side", "volumes: [new:/new], ")+"volumes: {new: {}}\n"),
+				"data/compose.yaml": web("1", strings.Replace(receiver, "0s", "1h", 1)),
+			})
+			if !c.stopsFirst {
+				s.until("shop has begun", func(v *store.View) bool { return backendOf(v, "shop/side").ID != "" })
+				must(t, s.manager.SetStopped(t.Context(), "data", true, "ana"))
+			}
+			s.headExitsWith(c.exit)
+			s.untilStatusReports("because stack data is stopped")
+			if got := s.record("shop").Rollout.Phase; got != c.phase {
+				t.Errorf("shop's rollout is %s, want %s", got, c.phase)
+			}
+			s.pushAndApprove(map[string]string{"data/compose.yaml": web("1", receiver)})
+			must(t, s.manager.SetStopped(t.Context(), "data", false, "ana"))
+			s.untilServedBy("data/app")
+		})
+	}
+}

@@ -7,4 +7,6 @@ type Handover struct {
 	Why    string    `cbor:"2,keyasint,omitempty"` // what moves, and who serves it meanwhile
 	Failed bool      `cbor:"3,keyasint,omitempty"` // Peer cannot do its part until someone fixes it
 	Ready  bool      `cbor:"4,keyasint,omitempty"` // this stack waits for nothing but the move
+
+	Blocked bool `cbor:"5,keyasint,omitempty"` // Peer waits for a person or a deployment window
 }

@@ -67,6 +67,8 @@ func (p *Part) followRemoval(stack Stack) State {
 		return State{Outcome: Succeeded}
 	case stack.Removing && stack.Rollout.Handover.Failed:
 		return State{Outcome: Failed, Reason: stack.Rollout.Handover.Why}
+	case stack.Removing && stack.Rollout.Handover.Blocked:
+		return State{Waiting, Held, stack.Rollout.Handover.Why}
 	case stack.Removing:
 		return State{Outcome: Running}
 	case stack.Problem == nil, stack.Head.Revision != p.To.Revision:
@@ -153,6 +155,9 @@ func (p *Part) followAccepted(stack Stack) State {
 		return State{Outcome: Superseded}
 	case begun:
 		p.Rollout = rollout.ID
+		if rollout.Phase == swarm.PhaseWaiting && rollout.Handover.Blocked {
+			return State{Waiting, Held, rollout.Handover.Why}
+		}
 		return OfPhase(rollout.Phase, rollout.Why)
 	case quarantine >= 0:
 		return State{Failed, Quarantined, stack.Quarantine[quarantine].Why}

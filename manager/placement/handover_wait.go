@@ -41,7 +41,8 @@ func (p *Placer) Handovers(view *store.View, stack reconciler.View) (result reco
 	if len(waits) > 0 {
 		failed := slices.IndexFunc(waits, func(w swarm.Handover) bool { return w.Failed })
 		result.Handover = waits[max(failed, 0)]
-		result.Postpones = len(givers) == 0 && !addsResources(stack.Healthy, next)
+		blocked := slices.ContainsFunc(waits, func(w swarm.Handover) bool { return w.Blocked })
+		result.Postpones = blocked || len(givers) == 0 && !addsResources(stack.Healthy, next)
 	}
 	return result, h.err
 }
@@ -180,9 +181,39 @@ func (h *handovers) waitFor(peer swarm.StackRecord, m move) swarm.Handover {
 	reason := fmt.Sprintf("until stack %s is ready for the move to %s", peer.Name, m.to.service)
 	if wait.Failed {
 		reason = fmt.Sprintf("instead of %s, because stack %s failed to deploy", m.to.service, peer.Name)
+	} else if state := h.blockedState(peer); state != "" {
+		reason = fmt.Sprintf("instead of %s, because stack %s %s", m.to.service, peer.Name, state)
+		wait.Blocked, wait.Failed = true, hasBegun(h.stack.Record) // a rollout does not stay half done indefinitely
 	}
 	wait.Why = fmt.Sprintf("%s still serves %s %s", m.from.service, m.from, reason)
 	return wait
+}
+
+// blockedState describes what keeps a peer from its part until a person acts or a window opens, or returns "".
+func (h *handovers) blockedState(peer swarm.StackRecord) string {
+	underWay := peer.Accepted.Content != peer.Healthy.Content && !rolloutFailed(peer)
+	switch {
+	case peer.Leaves():
+	case peer.IsStopped():
+		return "is stopped"
+	case peer.Suspended != "":
+		return "is suspended"
+	case peer.Problem == nil, underWay: // the problem is that of a later commit
+	case peer.Problem.Kind == swarm.ProblemApproval:
+		return "needs approval"
+	case peer.Problem.Kind == swarm.ProblemApplied:
+		return "was applied manually"
+	case peer.Held() && !peer.Problem.Hold.Opens.IsZero():
+		return "waits for a deployment window"
+	case peer.Held() && peer.Problem.Hold.Blocked && peer.Problem.Hold.After != h.stack.Record.Name:
+		return "waits for stack " + string(peer.Problem.Hold.After)
+	}
+	return ""
+}
+
+// hasBegun reports whether the rollout of a stack's accepted revision has changed a container.
+func hasBegun(r swarm.StackRecord) bool {
+	return !r.Removing && r.Rollout.To.Content == r.Accepted.Content && !r.Rollout.Touched.IsZero()
 }
 
 // chain returns a stack, the one that it waits for, and so on. It ends before this stack and before a cycle.

@@ -175,6 +175,9 @@ func (w wait) judgeRollout(r swarm.StackRecord) (Outcome, bool) {
 		}
 		return w.judgeServices(r)
 	case swarm.PhaseWaiting:
+		if handover := rollout.Handover; handover.Blocked {
+			return Outcome{CodeHeld, "held", fmt.Sprintf("%s is waiting: %s → gitswarm status %s", name, handover.Why, handover.Peer)}, true
+		}
 		return Outcome{Text: fmt.Sprintf("%s is waiting: %s", name, rollout.Why)}, false
 	case swarm.PhaseHealthy:
 		return w.judgeServices(r)
