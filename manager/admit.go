@@ -106,7 +106,7 @@ func (*renderer) setAsideUnchanged(ctx context.Context, p *proposal) error {
 // judge runs a proposal through admission.
 func (r *renderer) judge(ctx context.Context, p *proposal) error {
 	for _, record := range p.removed {
-		stack, err := r.content(ctx, record.Accepted.Content)
+		stack, err := r.deployed(ctx, p.view, record)
 		if err != nil {
 			return err
 		}

@@ -157,7 +157,8 @@ func (p *proposal) offerPlans() {
 		}
 	} else {
 		for _, name := range slices.Sorted(maps.Keys(p.asked)) {
-			together = append(together, member{stack: name, problem: p.asked[name]})
+			record, _ := p.view.Stack(name)
+			together = append(together, member{name, record.Accepted.Content, p.asked[name]})
 		}
 	}
 	for _, c := range p.candidates {
@@ -250,7 +251,7 @@ func (p *proposal) checkPendingPlan() {
 		}
 		problem := withRisks(nil, record.Name, "", slices.Concat(approval.Added(shown, found[record.Name]), shown)...)
 		inheritTakeovers(problem, record)
-		members = append(members, member{record.Name, head.Content, problem})
+		members = append(members, member{record.Name, cmp.Or(head.Content, record.Accepted.Content), problem})
 		p.successor = append(p.successor, revisions.Update(record, head, problem))
 	}
 	offer(approveCommand, members...)

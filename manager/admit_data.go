@@ -67,7 +67,7 @@ func (r *renderer) guardData(ctx context.Context, p *proposal) (failed error) {
 			return err
 		}
 		change := p.guardedChange(c)
-		change.Running, change.Mounted = c.withoutTakenDown(c.running(p.view)), mounted
+		change.Running, change.Mounted = c.withoutTakenDown(runningServices(p.view, c.record, c.before, c.accepted)), mounted
 		if !change.Resumed { // only a later commit can drop a takeover
 			change.Dropped = p.unclaimed(c)
 		}
@@ -81,14 +81,14 @@ func (r *renderer) guardData(ctx context.Context, p *proposal) (failed error) {
 	return failed
 }
 
-// running returns the services whose data is in use. A paused rollout has some of two revisions.
-func (c *candidate) running(view *store.View) *swarm.Stack {
-	if c.record.Rollout.Phase != swarm.PhasePaused || c.before == c.accepted {
-		return c.before
+// runningServices returns the services whose data is in use. A paused rollout has some of two revisions.
+func runningServices(view *store.View, record swarm.StackRecord, base, accepted *swarm.Stack) *swarm.Stack {
+	if record.Rollout.Phase != swarm.PhasePaused || base == accepted {
+		return base
 	}
-	mixed, tasks := *c.before, view.Tasks(c.record.Name)
+	mixed, tasks := *base, view.Tasks(record.Name)
 	mixed.Services = slices.Clone(mixed.Services)
-	for _, service := range c.accepted.Services {
+	for _, service := range accepted.Services {
 		if slices.ContainsFunc(tasks, func(t swarm.Task) bool {
 			return t.Service.Name() == service.Name && t.Spec == service.Spec && !t.Status.Healthy.IsZero()
 		}) {

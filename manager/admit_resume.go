@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -96,7 +97,7 @@ func (p *proposal) reopen(record swarm.StackRecord, head swarm.Rendered, risks [
 		problem = &swarm.Problem{Kind: swarm.ProblemPolicy, Text: problem.Text + "repeat the command to review it"}
 		head = withContent(head, swarm.Rendered{})
 	} else {
-		offer(approveCommand, member{record.Name, head.Content, problem})
+		offer(approveCommand, member{record.Name, cmp.Or(head.Content, record.Accepted.Content), problem})
 	}
 	inheritTakeovers(problem, record)
 	p.successor = append(p.successor, revisions.Update(record, head, problem))

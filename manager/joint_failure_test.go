@@ -241,3 +241,22 @@ func TestStackThatIsRemovedDuringItsRolloutKeepsItsSiteUp(t *testing.T) {
 		})
 	}
 }
+
+func TestRemovingARolledBackStackAsksAboutWhatRuns(t *testing.T) {
+	onHost := func(dir string) string {
+		return web("1", "  db: {image: REGISTRY/db:1, restart: 'no', volumes: ['"+dir+":/data'], deploy: {update_config: {monitor: 0s}}}\n")
+	}
+	s := siteBeforeMove(t, onHost("/srv/first"))
+	s.pushAndSync(map[string]string{"shop/compose.yaml": ""})
+	first := pendingPlan(s.record("shop"))
+	s.withAgentPaused(func() {
+		s.observe = nil // an update prepares its task while the old one runs
+		s.pushAndApprove(map[string]string{"shop/compose.yaml": onHost("/srv/second")})
+		s.crashes("shop/db")
+	})
+	s.changesEnd(changelog.RolledBack)
+	s.pushAndSync(map[string]string{"shop/compose.yaml": ""})
+	if problem := s.record("shop").Problem; !strings.Contains(problem.Text, "/srv/first") || problem.Plan == first {
+		t.Errorf("got %+v, want a new plan that names /srv/first", problem)
+	}
+}

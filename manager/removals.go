@@ -3,6 +3,7 @@ package manager
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/gitswarm/gitswarm/manager/internal/guard"
@@ -76,11 +77,21 @@ func (r *renderer) guardRemovals(ctx context.Context, p *proposal) error {
 	return r.askForRemovals(ctx, p, p.removed, verdict.Why)
 }
 
+// deployed returns the services that the removal of a stack ends. After a rollback, those are not the accepted ones.
+func (r *renderer) deployed(ctx context.Context, view *store.View, record swarm.StackRecord) (*swarm.Stack, error) {
+	base, errBase := r.content(ctx, revisions.Base(record).Content)
+	accepted, errAccepted := r.content(ctx, record.Accepted.Content)
+	if err := errors.Join(errBase, errAccepted); err != nil {
+		return nil, err
+	}
+	return runningServices(view, record, base, accepted), nil
+}
+
 // askForRemovals makes the deployed stacks that a proposal removes wait for approval.
 func (r *renderer) askForRemovals(ctx context.Context, p *proposal, removed []swarm.StackRecord, why string) error {
 	p.asked = make(map[swarm.StackName]*swarm.Problem)
 	for _, record := range removed {
-		stack, err := r.content(ctx, record.Accepted.Content)
+		stack, err := r.deployed(ctx, p.view, record)
 		if err != nil {
 			return err
 		}
@@ -119,7 +130,7 @@ func (r *renderer) askForRemovals(ctx context.Context, p *proposal, removed []sw
 // accepted and leave no data behind.
 func (r *renderer) collectRemoved(ctx context.Context, view *store.View, p *proposal, d *policy.Deletions) error {
 	for _, record := range p.removed {
-		stack, err := r.content(ctx, record.Accepted.Content)
+		stack, err := r.deployed(ctx, p.view, record)
 		if err != nil {
 			return err
 		}
@@ -261,7 +272,7 @@ func (r *renderer) countServices(ctx context.Context, p *proposal) (n int, err e
 		if record.Source != p.source.ID && !proposed[record.Name] || record.Removing {
 			continue
 		}
-		stack, err := r.content(ctx, record.Accepted.Content)
+		stack, err := r.deployed(ctx, p.view, record)
 		if err != nil {
 			return 0, err
 		}

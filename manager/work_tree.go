@@ -198,7 +198,7 @@ func (r *renderer) asMounted(view *store.View, c *candidate) (*swarm.Stack, erro
 		return c.stack, err
 	}
 	here := func(v swarm.KeptVolume) bool { return v.Node == r.config.Node && v.Current() }
-	stack, running := *c.stack, c.running(view)
+	stack, running := *c.stack, runningServices(view, c.record, c.before, c.accepted)
 	stack.Services = slices.Clone(stack.Services)
 	for i, service := range stack.Services {
 		old, _ := running.Service(service.Name)

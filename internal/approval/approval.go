@@ -15,7 +15,7 @@ import (
 // Member is one stack of a plan.
 type Member struct {
 	Stack   swarm.StackName
-	Content swarm.Digest // identifies what is deployed; empty for a removal
+	Content swarm.Digest // identifies what is deployed or removed
 	Risks   []swarm.Risk
 }
 
