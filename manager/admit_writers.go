@@ -45,13 +45,19 @@ func (c *candidate) noteWriters(risks []swarm.Risk, refusal *guard.Refusal) {
 }
 
 func (r *renderer) writersAfter(ctx context.Context, p *proposal) (future guard.Future, err error) {
+	load := func(content swarm.Digest) (stack *swarm.Stack) {
+		if err == nil {
+			stack, err = r.content(ctx, content)
+		}
+		return stack
+	}
 	candidates := make(map[swarm.StackName]*candidate)
 	for _, c := range p.candidates {
 		if c.planned && c.touch == touchNo && c.problem == nil && c.record.Problem == nil {
 			continue // the push would leave this stack out, so its record decides
 		}
 		if candidates[c.found.Name] = c; c.proceeds() {
-			future.Add(c.healthy, c.stack, c.stack)
+			future.Add(c.healthy, c.accepted, c.stack, c.stack)
 		}
 	}
 	for _, record := range p.view.Stacks() {
@@ -68,16 +74,10 @@ func (r *renderer) writersAfter(ctx context.Context, p *proposal) (future guard.
 		case c != nil:
 			newest = c.head.Content
 		}
-		var stacks [3]*swarm.Stack
-		for i, content := range []swarm.Digest{record.Healthy.Content, next, newest} {
-			if stacks[i], err = r.content(ctx, content); err != nil {
-				return future, err
-			}
-		}
-		future.Add(stacks[0], stacks[1], stacks[2])
+		future.Add(load(record.Healthy.Content), load(record.Accepted.Content), load(next), load(newest))
 		if c == nil && p.stands(record) {
-			future.Reserve(stacks[1], stacks[2])
+			future.Reserve(load(next), load(newest))
 		}
 	}
-	return future, nil
+	return future, err
 }

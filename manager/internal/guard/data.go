@@ -66,7 +66,7 @@ func (k Cluster) strandedDirectories(c Change) (found []Question) {
 	for _, w := range NewWriters(c.Healthy, c.Next) {
 		for _, mount := range w.Service.DataDirectories() {
 			same := func(m swarm.Mount) bool { return m.Source == mount.Source }
-			for _, former := range k.Future().leaving {
+			for _, former := range slices.Concat(k.Future().leaving, k.Future().unproven) {
 				if !w.follows(former) || !slices.ContainsFunc(former.Service.DataDirectories(), same) {
 					continue
 				}

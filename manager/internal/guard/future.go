@@ -12,11 +12,15 @@ type Future struct {
 	all      []Writer
 	arriving []Writer // with only the mounts that their stack's healthy revision does not write
 	leaving  []Writer // of healthy revisions, with only the mounts whose data the stack stops writing
+	unproven []Writer // likewise, of stacks that have never been healthy as a whole
 }
 
 // Add adds a stack that will run next. Its newest definition may be held; it is nil if that is removed
 // or cannot be loaded.
-func (f *Future) Add(healthy, next, newest *swarm.Stack) {
+func (f *Future) Add(healthy, accepted, next, newest *swarm.Stack) {
+	if healthy == nil && accepted != newest {
+		f.unproven = append(f.unproven, AbandonedWriters(accepted, newest)...)
+	}
 	f.stacks = append(f.stacks, next, newest)
 	f.all = append(f.all, WritersOf(next)...)
 	if healthy != next {

@@ -85,7 +85,7 @@ func TestStatesOfTheGuard(t *testing.T) {
 			c := test.how
 			c.Stack, c.Before, c.Next, c.New = name, stack(name, before), stack(name, after), before == ""
 			c.Healthy, c.Running = c.Before, c.Before
-			if future.Add(c.Before, c.Next, c.Next); c.Next != nil {
+			if future.Add(c.Before, c.Before, c.Next, c.Next); c.Next != nil {
 				changes = append(changes, c)
 			} else if c.Before != nil {
 				cluster.Removed = append(cluster.Removed, name)
@@ -122,5 +122,15 @@ func TestAFailedFirstDeploymentGuardsTheHostDirectoryOfAHealthyService(t *testin
 		if got := cluster.CheckData(change); len(got) != want {
 			t.Errorf("%s: got %v, want %d questions", service, got, want)
 		}
+	}
+}
+
+func TestAHostDirectoryThatLeavesAFailedFirstDeploymentKeepsItsNode(t *testing.T) {
+	var future Future
+	future.Add(nil, stack("shop", "db:/srv/a"), nil, nil)
+	cluster := Cluster{State: twoNodes{}, Future: func() Future { return future }}
+	got := cluster.CheckData(Change{Stack: "blog", Next: stack("blog", "db:/srv/a")})
+	if len(got) != 1 || got[0].Code != swarm.RiskOtherNode {
+		t.Errorf("got %v, want a question about the node", got)
 	}
 }
