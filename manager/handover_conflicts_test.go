@@ -103,3 +103,24 @@ func TestAMoveWaitsUntilItsStoppedReceiverStarts(t *testing.T) {
 		})
 	}
 }
+
+func TestAFailingStackDoesNotRegainItsMovedAlias(t *testing.T) {
+	s := handoverSite(t)
+	withheld := func(v *store.View) bool { e, _ := v.Endpoint("shop/web"); return len(e.Withheld) > 0 }
+	s.withAgentPaused(func() {
+		s.pushMove(map[string]string{
+			"shop/compose.yaml": frontends(frontend("web", "0s", 0) + "    hostname: broken\n" + frontend("side", "0s", 0)),
+			"next/compose.yaml": frontends(frontend("web", "0s", 1)),
+		})
+		s.crashes("shop/web")
+	})
+	s.headExitsWith(status.CodeFailed)
+	s.healthy("next")
+	must(t, s.manager.Restart(t.Context(), "shop", nil, "ana"))
+	s.until("the restart has ended", func(v *store.View) bool { return len(v.OpenChanges("shop")) == 0 })
+	if !withheld(s.config.Store.View()) {
+		t.Fatal("both stacks respond to the alias")
+	}
+	s.pushMove(map[string]string{"next/compose.yaml": frontends(frontend("web", "0s", 0))})
+	s.until("shop has the alias again", func(v *store.View) bool { return !withheld(v) })
+}

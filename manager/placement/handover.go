@@ -188,11 +188,12 @@ func (h *handovers) incoming(added ...claim) (all []move) {
 			all = append(all, h.moves(h.others(), c)...)
 			continue
 		}
+		own, _ := h.view.Endpoint(c.service)
 		for _, name := range slices.Sorted(slices.Values(h.placer.occupancy.stacksOn([]swarm.NetworkID{c.alias.Network}))) {
 			_, planned := h.stack.Planned[name]
 			other := h.record(name)
 			changes := other.Removing || other.Head.Content != other.Healthy.Content || other.Joint.MayReturn()
-			if planned || changes {
+			if planned || changes || slices.Contains(own.Withheld, c.alias) {
 				all = append(all, h.moves(h.served(other), c)...)
 			}
 		}
@@ -254,11 +255,13 @@ func (h *handovers) failedAlone(giver swarm.StackRecord) bool {
 // to another stack. It runs without the claim for as long as the other stack has it.
 func (h *handovers) ceded(m move) bool {
 	former, holder := h.record(m.to.service.Stack()), h.record(m.from.service.Stack())
-	if hasReturned(former) || !h.exclusive(m) || !h.droppedInGit(m.to) {
+	shared := !m.to.isAlias() && !h.exclusive(m)
+	if hasReturned(former) || shared || !h.droppedInGit(m.to) {
 		return false
 	}
 	had := slices.ContainsFunc(h.wanted(former.Name, h.content(former.Healthy)), m.to.same)
-	return had && !h.gives(m, h.content(holder.Healthy))
+	arrives := m.to.isAlias() && !rolloutFailed(holder) && !h.gives(m, h.next(holder)) // no allocation would refuse it
+	return had && (arrives || !h.gives(m, h.content(holder.Healthy)))
 }
 
 // droppedInGit reports whether the newest commit of a claim's stack does not request it, or cannot be loaded.
