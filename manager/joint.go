@@ -154,6 +154,7 @@ func (r *jointRound) part(record swarm.StackRecord, opens windowCache) *joint.Pa
 		r.err = errors.Join(r.err, err)
 		p.Stopped = len(r.view.Tasks(record.Name)) == 0 || placement.HasMadeWay(r.view, record, c.healthy, receiver)
 	}
+	p.NoteLeftovers(c.healthy, r.view.Tasks(record.Name))
 	if joint.Vacates(record) {
 		p.Runs = slices.ContainsFunc(r.view.Tasks(record.Name), func(t swarm.Task) bool { return t.Status.State.Live() })
 	}

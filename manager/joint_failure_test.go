@@ -260,3 +260,23 @@ func TestRemovingARolledBackStackAsksAboutWhatRuns(t *testing.T) {
 		t.Errorf("got %+v, want a new plan that names /srv/first", problem)
 	}
 }
+
+func TestDatabaseReturnsIfTheRollbackOfItsReceiverNeedsIt(t *testing.T) {
+	client := func(command string) string {
+		return "services:\n  app: {image: REGISTRY/web:1, command: [" + command + "], deploy: {restart_policy: {delay: 100ms}, " +
+			"update_config: {order: stop-first, monitor: 0s}, rollback_config: {monitor: 0s}}}\n"
+	}
+	s := siteBeforeMove(t, withDatabase("{}"))
+	s.pushAndApprove(map[string]string{"data/compose.yaml": strings.Replace(withDatabase(""), "services:\n", client("a"), 1)})
+	s.healthy("data")
+	s.withAgentPaused(func() {
+		s.fails = func(v *store.View, task swarm.Task) bool {
+			return task.Service == "data/app" && task.Status.State != swarm.TaskHealthy && backendOf(v, "shop/db").ID == ""
+		}
+	})
+	receiver := strings.Replace(withDatabase(wasShopVolume), "services:\n", client("b"), 1)
+	s.pushAndApprove(map[string]string{"shop/compose.yaml": withDatabase(""), "data/compose.yaml": receiver})
+	s.changesEnd(changelog.RolledBack)
+	s.databaseRunsIn("shop", "shop")
+	s.until("the client has recovered", func(v *store.View) bool { return backendOf(v, "data/app").ID != "" })
+}

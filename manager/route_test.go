@@ -73,6 +73,8 @@ type site struct {
 	crashing swarm.Digest      // tasks with this spec fail as soon as they run
 	observe  func(*store.View) // optional; sees each state that the agent acts on
 
+	fails func(*store.View, swarm.Task) bool // optional: the task exits instead of becoming healthy
+
 	unpullable swarm.Digest // tasks with this spec cannot be prepared
 	offline    swarm.NodeID // reports nothing
 }
@@ -186,7 +188,8 @@ func (s *site) agentReport(state *store.Store) (report store.ReportStatus) {
 		if task.Reload != nil {
 			status.Reloads = task.Reload.Number
 		}
-		if s.crashing != "" && task.Spec == s.crashing && status.State == swarm.TaskHealthy {
+		crashes := s.crashing != "" && task.Spec == s.crashing || s.fails != nil && s.fails(view, task)
+		if crashes && status.State == swarm.TaskHealthy {
 			status = swarm.TaskStatus{State: swarm.TaskFailed, Exit: new(1), Cause: swarm.CauseContent}
 		}
 		if s.unpullable != "" && task.Spec == s.unpullable {

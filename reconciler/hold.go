@@ -27,7 +27,7 @@ func (s *step) holdServices(services []*service) {
 			}
 			s.tend(st, s.own(st), false)
 		}
-		if s.scaled(sv) {
+		if s.scaled(sv) || sv.from == nil && s.mustGiveBack() {
 			for _, st := range sv.extra {
 				s.discard(st)
 			}

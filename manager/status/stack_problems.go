@@ -40,7 +40,7 @@ func (s Snapshot) problemsOf(r swarm.StackRecord, stack Stack) []Problem {
 		problem.Subject = stack.Name
 		found = append(found, problem)
 	}
-	if stack.Sync == Paused && !r.IsStopped() {
+	if halted := stack.Sync == Paused || stack.Sync == Failed && r.Healthy.Content != ""; halted && !r.IsStopped() {
 		found = append(found, s.pausedMoveProblems(r)...)
 	}
 	if r.AwaitsBuild() {

@@ -285,12 +285,15 @@ func (r *round) followReceivers(giver *Part, v *Verdict) {
 		abortable := (p.Idle || p.suspendsDataOf(giver)) && !IsWithdrawn(p.StackRecord)
 		return p.mustWithdraw() || overdue[p] && abortable
 	}
-	goesOn := func(p *Part) bool { return p.Runs && !mustWithdraw(p) && !p.rollbackFailed() }
+	goesOn := func(p *Part) bool { return p.Runs && !mustWithdraw(p) && !p.Keeps }
+	keeper := slices.IndexFunc(receivers, func(p *Part) bool { return p.Keeps })
 	switch {
 	case worst.readiness < Blocked || slices.ContainsFunc(receivers, goesOn): // it may yet succeed, or is still stopping
-	case slices.ContainsFunc(receivers, (*Part).rollbackFailed) || !r.cluster.CanReturn(giver, receivers):
+	case !r.cluster.CanReturn(giver, receivers):
 		v.Joint.From = swarm.Rendered{}
 		return
+	case keeper >= 0:
+		v.Joint.StalledBy = receivers[keeper].Name
 	case slices.ContainsFunc(receivers, mustWithdraw):
 		for _, p := range receivers {
 			r.verdicts[p.Name].Withdraws = mustWithdraw(p)

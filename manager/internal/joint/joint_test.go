@@ -148,6 +148,8 @@ func TestVerdicts(t *testing.T) {
 		"giver still runs":     {func(m *move) { m.stall(); m.shop.Stopped = false }, ""},
 		"receiver overdue":     {(*move).stall, "withdraws"},
 		"fix is overdue":       {func(m *move) { m.stall(); m.crash(); m.db.Idle = false; has(m.db, swarm.ProblemWaiting) }, "withdraws"},
+		"rollback fails":       {func(m *move) { m.crash(); m.db.Healthy.Content = "old" }, "withdraws"},
+		"a writer is left":     {func(m *move) { m.crash(); m.db.Healthy.Content, m.db.Keeps = "old", true }, "paused"},
 		"irreversible":         {func(m *move) { m.crash(); m.irreversible = true }, "done"},
 	} {
 		m := newMove()

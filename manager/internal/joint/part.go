@@ -3,6 +3,7 @@ package joint
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/gitswarm/gitswarm/manager/internal/guard"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -106,6 +107,8 @@ type Part struct {
 	Gave bool // its accepted revision lacks something of Joint.From
 	Runs bool // it has or is about to have containers for what it takes
 
+	Keeps bool // its rollback has failed, and left a writer that only a completed rollback stops
+
 	Stopped bool // what it gave no longer runs
 	Idle    bool // its rollout is under way, but has started nothing, so no deadline of its own applies
 
@@ -171,9 +174,10 @@ func (p *Part) stalls() bool {
 
 // mustWithdraw reports whether the part has failed, and could restart its new services automatically.
 func (p *Part) mustWithdraw() bool {
-	abandoned := p.Rollout.Phase == swarm.PhasePaused && p.IsStopped() // it has no revision to roll back to
-	firstDeployment := (p.Rollout.Phase == swarm.PhaseFailed || abandoned) && p.Healthy.Content == ""
-	ended := firstDeployment || p.Rollout.Phase == swarm.PhaseRolledBack
+	phase := p.Rollout.Phase
+	abandoned := phase == swarm.PhasePaused && p.IsStopped() && p.Healthy.Content == "" // it cannot roll back
+	failed := phase == swarm.PhaseFailed && p.Accepted.Content != p.Healthy.Content
+	ended := abandoned || failed || phase == swarm.PhaseRolledBack
 	return ended && rolloutFailed(p.StackRecord) && !IsWithdrawn(p.StackRecord)
 }
 
@@ -183,9 +187,30 @@ func (p *Part) isPaused() bool {
 	return p.Rollout.Phase == swarm.PhasePaused && rolloutFailed(p.StackRecord) && !givesBack
 }
 
-// rollbackFailed reports whether the part may keep containers of both revisions.
-func (p *Part) rollbackFailed() bool {
-	return p.Rollout.Phase == swarm.PhaseFailed && p.Healthy.Content != ""
+// NoteLeftovers sets Runs and Keeps if the part's rollback has failed, which leaves tasks of both revisions.
+// A withdrawal removes only the services that the failed revision added.
+func (p *Part) NoteLeftovers(healthy *swarm.Stack, tasks []swarm.Task) {
+	if p.Rollout.Phase != swarm.PhaseFailed || healthy == nil {
+		return
+	}
+	withdrawable := rolloutFailed(p.StackRecord) && p.Rollout.To.Content != p.Healthy.Content
+	newest := make(map[swarm.Replica]time.Time)
+	for _, t := range tasks {
+		if t.Run == nil && t.Created.After(newest[t.Replica()]) {
+			newest[t.Replica()] = t.Created
+		}
+	}
+	for _, t := range tasks {
+		old, existed := healthy.Service(t.Service.Name())
+		mayRestart := t.Desired <= swarm.DesiredRun && t.Created.Equal(newest[t.Replica()])
+		switch live := t.Status.State.Live(); {
+		case t.Run != nil, t.Spec == old.Spec:
+		case withdrawable && !existed:
+			p.Runs = p.Runs || live
+		case t.Exclusive && (live || mayRestart):
+			p.Keeps = true
+		}
+	}
 }
 
 // suspendsDataOf reports whether a suspension keeps the part from either serving a giver's data or failing.
@@ -193,7 +218,8 @@ func (p *Part) suspendsDataOf(giver *Part) bool {
 	suspended := p.Suspended != "" && !p.IsStopped()
 	abortable := p.Rollout.To.Content == p.Accepted.Content || p.Rollout.Phase.Ended()
 	given := func(item Item) bool { return slices.Contains(giver.Gives, item) }
-	return suspended && abortable && (p.Idle || !p.Pauses) && slices.ContainsFunc(p.Unserved, given)
+	awaitsOperator := p.Pauses && !p.Idle
+	return suspended && abortable && !awaitsOperator && slices.ContainsFunc(p.Unserved, given)
 }
 
 // rolloutFailed reports whether the accepted revision has failed, and has not been retried since.
