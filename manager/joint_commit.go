@@ -24,6 +24,7 @@ func (r *renderer) joinStacks(ctx context.Context, view *store.View, p *proposal
 		return nil
 	}
 	offered := sync.OnceValues(func() (map[string][]swarm.Revision, error) { return r.offeredData(ctx, view, source) })
+	taken := p.takenItems()
 	var parts, givers []*swarm.Joint
 	for i := range accept.Stacks {
 		s := &accept.Stacks[i]
@@ -37,7 +38,7 @@ func (r *renderer) joinStacks(ctx context.Context, view *store.View, p *proposal
 			return err
 		}
 		refused := next == nil && !s.Removed
-		gives := !refused && isGiver(record, before, next)
+		gives := !refused && isGiver(record, before, next, taken)
 		s.Joint = swarm.Joint{
 			Commits: record.Joint.Commits,
 			Waits:   gives || takesVolume(view, *s) || refused && record.Joint.Waits,
@@ -92,9 +93,20 @@ func waitsBehindApply(record swarm.StackRecord, problem *swarm.Problem) bool {
 }
 
 // isGiver reports whether a running stack loses a service or data between two revisions.
-func isGiver(record swarm.StackRecord, before, next *swarm.Stack) bool {
+func isGiver(record swarm.StackRecord, before, next *swarm.Stack, taken map[joint.Item]bool) bool {
 	runs := record.Healthy.Content != "" && !record.IsStopped() && !record.Removing
-	return runs && len(joint.Given(before, next)) > 0
+	return runs && joint.MayStopFirst(joint.Given(before, next), taken)
+}
+
+// takenItems returns what the stacks of a proposal gain.
+func (p *proposal) takenItems() map[joint.Item]bool {
+	taken := make(map[joint.Item]bool)
+	for _, c := range p.candidates {
+		for _, item := range joint.Taken(c.healthy, c.stack) {
+			taken[item] = true
+		}
+	}
+	return taken
 }
 
 // tieTogether adds a commit to its parts if one of its givers has another part to wait for.

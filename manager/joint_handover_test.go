@@ -89,6 +89,11 @@ func TestMoveThatStopsTheGiverFirstReturnsOrCompletes(t *testing.T) {
 		return strings.Replace(stack, "services:\n", "services:\n"+serviceWith("app", siteKeys), 1)
 	}
 	hostPort := strings.Replace(siteKeys, "ports: [", "ports: [{target: 81, published: 81, mode: host}, ", 1)
+	const fixed = "networks: {edge: {ipv4_address: 10.66.0.50}}, "
+	const edge = "networks: {default: {name: edge, ipam: {config: [{subnet: 10.66.0.0/24}]}}}\n"
+	onEdge := func(name, keys string) string {
+		return web("1", serviceWith(name, keys)) + "networks: {edge: {external: true}}\n"
+	}
 	plain, database := web("1", ""), withDatabaseKeys(wasShopVolume, changed)
 	both, moved := withDatabaseKeys("{}", siteKeys), withDatabaseKeys(wasShopVolume, siteKeys+changed)
 	for name, c := range map[string]struct {
@@ -107,6 +112,16 @@ func TestMoveThatStopsTheGiverFirstReturnsOrCompletes(t *testing.T) {
 		"host port of a service that stays": {
 			stacks{"shop": web("1", serviceWith("old", hostPort))},
 			stacks{"shop": web("1", serviceWith("old", "")), "next": web("1", serviceWith("app", hostPort+changed))},
+			"shop/old", "next/app", "next/app",
+		},
+		"ingress port that becomes a host port": {
+			stacks{"shop": web("1", serviceWith("old", strings.Replace(hostPort, "mode: host", "mode: ingress", 1)))},
+			stacks{"shop": web("1", serviceWith("old", "")), "next": web("1", serviceWith("app", hostPort+changed))},
+			"shop/old", "next/app", "next/app",
+		},
+		"fixed address": {
+			stacks{"shop": onEdge("old", siteKeys+fixed), "edge": plain + edge},
+			stacks{"shop": onEdge("old", "networks: [edge], "), "next": onEdge("app", siteKeys+fixed+changed)},
 			"shop/old", "next/app", "next/app",
 		},
 		"new stack":      {stacks{"shop": both}, stacks{"shop": plain, "next": moved}, "shop/db", "next/db", "next/db"},
@@ -128,8 +143,9 @@ func TestMoveThatStopsTheGiverFirstReturnsOrCompletes(t *testing.T) {
 				}
 				return byPath
 			}
-			s := siteBeforeMove(t, c.before["shop"])
+			s := siteBeforeMove(t, plain)
 			s.pushAndSync(files(c.before, changed))
+			s.healthy("shop")
 			s.healthy("data")
 			if c.to == c.failing {
 				s.wantPlannedStopFirst(files(c.after, changed), c.from)

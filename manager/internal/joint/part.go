@@ -14,6 +14,7 @@ type Item struct {
 	Service string
 	Data    string // see swarm.Mount.WrittenData
 	Address string // a domain or a published port
+	Binding string // a port or a fixed address whose receiver cannot start beside its giver
 	Unknown bool   // the stack's files were refused, so it may be about to take anything
 }
 
@@ -26,23 +27,62 @@ func Given(before, after *swarm.Stack) []Item {
 		freesCapacity := reservesLess || next.Replicas < old.Replicas
 		return !stays || freesCapacity || !slices.Equal(old.Task.HostPorts, next.Task.HostPorts)
 	}
-	return append(items(before, after, guard.AbandonedWriters(before, after)), ownAddresses(before, after, mayStopFirst)...)
+	return slices.Concat(items(before, after, guard.AbandonedWriters(before, after)),
+		except(addresses(before, mayStopFirst), addresses(after, anyService)),
+		except(bindings(before, allPorts), bindings(after, allPorts)))
 }
 
 // Taken returns what a stack gains between two revisions. Either may be nil.
 func Taken(before, after *swarm.Stack) []Item {
-	return append(items(after, before, guard.NewWriters(before, after)), ownAddresses(after, before, anyService)...)
+	return slices.Concat(items(after, before, guard.NewWriters(before, after)),
+		except(addresses(after, anyService), addresses(before, anyService)),
+		except(bindings(after, hostPorts), bindings(before, hostPorts)))
+}
+
+// MayStopFirst reports whether a stack may have to give something up before its receiver is healthy. A binding
+// counts only if it is taken: an ingress port that stays one is handed over while both services run.
+func MayStopFirst(given []Item, taken map[Item]bool) bool {
+	return slices.ContainsFunc(given, func(item Item) bool { return item.Binding == "" || taken[item] })
 }
 
 func anyService(string) bool { return true }
 
-// ownAddresses returns the addresses of one revision's selected services that another revision lacks.
-func ownAddresses(with, without *swarm.Stack, selected func(service string) bool) []Item {
+func except(all, others []Item) []Item {
 	common := make(map[Item]bool)
-	for _, item := range addresses(without, anyService) {
+	for _, item := range others {
 		common[item] = true
 	}
-	return slices.DeleteFunc(addresses(with, selected), func(item Item) bool { return common[item] })
+	return slices.DeleteFunc(all, func(item Item) bool { return common[item] })
+}
+
+func hostPorts(s swarm.Service) []swarm.Port { return s.Task.HostPorts }
+
+func allPorts(s swarm.Service) []swarm.Port { return slices.Concat(s.Ports, s.Task.HostPorts) }
+
+func portNames(ports []swarm.Port) (names []string) {
+	for _, port := range ports {
+		if port.Published != 0 {
+			names = append(names, fmt.Sprintf("%d/%s", port.Published, port.Protocol))
+		}
+	}
+	return names
+}
+
+func bindings(stack *swarm.Stack, ports func(swarm.Service) []swarm.Port) (found []Item) {
+	if stack == nil {
+		return nil
+	}
+	for _, service := range stack.Services {
+		for _, port := range portNames(ports(service)) {
+			found = append(found, Item{Binding: port})
+		}
+		for _, attachment := range service.Task.Networks {
+			if attachment.Address != "" {
+				found = append(found, Item{Binding: attachment.Address})
+			}
+		}
+	}
+	return found
 }
 
 func addresses(stack *swarm.Stack, selected func(service string) bool) (found []Item) {
@@ -58,10 +98,8 @@ func addresses(stack *swarm.Stack, selected func(service string) bool) (found []
 				found = append(found, Item{Address: host})
 			}
 		}
-		for _, port := range slices.Concat(service.Ports, service.Task.HostPorts) {
-			if port.Published != 0 {
-				found = append(found, Item{Address: fmt.Sprintf("%d/%s", port.Published, port.Protocol)})
-			}
+		for _, port := range portNames(allPorts(service)) {
+			found = append(found, Item{Address: port})
 		}
 	}
 	return found
