@@ -404,3 +404,24 @@ func TestMoveByApplyReturnsOrCompletes(t *testing.T) {
 	apply("")
 	s.databaseRunsIn("data", "data")
 }
+
+func TestMoveToAStackThatDeploysLaterKeepsTheSiteUp(t *testing.T) {
+	t.Parallel()
+	site := web("1", serviceWith("app", siteKeys))
+	for name, c := range map[string]struct{ giver, stacks string }{
+		"service stays":   {web("1", serviceWith("app", "")), "{path: shop}, {path: next, after: [shop]}"},
+		"service removed": {web("1", ""), "{path: shop}, {path: next, after: [shop]}"},
+		"stack removed":   {"", "{path: next, after: [data]}"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := siteBeforeMove(t, site)
+			s.requireSite()
+			s.pushAndApprove(map[string]string{
+				"gitswarm.yaml":     "environments: {production: {stacks: [{path: data}, " + c.stacks + "]}}\n",
+				"shop/compose.yaml": c.giver, "next/compose.yaml": site, "data/compose.yaml": web("1", serviceWith("app", "")),
+			})
+			s.siteIsAt("next/app")
+			s.moveIsOver()
+		})
+	}
+}

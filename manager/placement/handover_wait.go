@@ -267,7 +267,7 @@ func (h *handovers) goesFirst(receiver swarm.StackRecord, next *swarm.Stack, sto
 	seen := make(map[swarm.StackName]bool)
 	for receiver.Held() && receiver.Problem.Hold.After != "" && !seen[receiver.Name] {
 		if seen[receiver.Name] = true; receiver.Problem.Hold.After == h.stack.Record.Name {
-			return true
+			return !h.stack.Record.Removing // after: cannot name a removed stack, so this hold is about to end
 		}
 		receiver = h.record(receiver.Problem.Hold.After)
 	}
