@@ -168,7 +168,11 @@ func (h *handovers) dueAfter(decision swarm.Decision) func(move, bool) bool {
 				return true
 			}
 			return able && proven()[m.to.service.Name()]
-		case h.returns(m), rollout.Handover.Peer == "":
+		case h.returns(m):
+			return able
+		case h.stack.Record.Frozen(): // its replicas are about to stop, or are no longer monitored
+			return false
+		case rollout.Handover.Peer == "":
 			return able
 		}
 		peers := append(h.chain(m.from.service.Stack()), h.chain(rollout.Handover.Peer)...)
