@@ -70,6 +70,10 @@ func (h *handovers) awaitedReceivers(dropped, wanted []claim, next *swarm.Stack)
 		return nil, nil
 	}
 	moves := h.outgoing(dropped...)
+	if c, revoked := h.revoked(dropped, wanted); revoked && len(moves) == 0 {
+		why := fmt.Sprintf("%s still serves %s, because a later commit has canceled its move", c.service, c)
+		return []swarm.Handover{{Peer: h.stack.Record.Name, Why: why, Failed: true}}, nil
+	}
 	outranked := make(map[swarm.StackName]bool) // they cannot begin, so they take nothing
 	for _, m := range moves {
 		if h.exclusive(m) && h.rival(m.to) != "" {
@@ -108,6 +112,24 @@ func (h *handovers) awaitedReceivers(dropped, wanted []claim, next *swarm.Stack)
 		break
 	}
 	return waits, displaced
+}
+
+// revoked returns a claim that this stack has waited to give away, and that its newest commit may keep after
+// all. While that commit waits, as for a build, the receiver can already have withdrawn its request.
+func (h *handovers) revoked(dropped, wanted []claim) (claim, bool) {
+	own := h.stack.Record
+	hasLaterCommit := own.Problem != nil && own.Applied == nil && own.Problem.Kind != swarm.ProblemQuarantine
+	if own.Rollout.Handover.Peer == "" || !hasLaterCommit {
+		return claim{}, false
+	}
+	removes := own.Held() || own.Problem.Kind == swarm.ProblemApproval
+	unreadable, kept := own.Head.Content == "" && !removes, h.wanted(own.Name, h.content(own.Head))
+	for _, c := range dropped {
+		if (unreadable || slices.ContainsFunc(kept, c.overlaps)) && !slices.ContainsFunc(wanted, c.overlaps) {
+			return c, true
+		}
+	}
+	return claim{}, false
 }
 
 // laggingSource returns another source of the same branch that is at a different commit, or "". The commit
