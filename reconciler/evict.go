@@ -247,7 +247,7 @@ func (s *changes) waitsForTurn(st *replica, g target) bool {
 		switch {
 		case drains && other.waitsForNode(): // its turn may last as long as its own node is drained
 			busy -= number(other.moving())
-		case drains && s.awaitsPromotion(sv) && s.serves(other): // a canary may keep its turn for hours
+		case drains && s.awaitsPromotion(sv) && other.any((*task).healthy): // a canary may keep its turn for hours
 			busy += number(s.begins(other))
 		case sharesTurns:
 			busy += number(s.begins(other) || s.begun(other) && s.busy(other))
