@@ -166,7 +166,7 @@ func (r *renderer) stillOwned(ctx context.Context, p *proposal, c *candidate, na
 // willDeclare reports whether the newest definition of a stack has a matching volume after a proposal.
 func (r *renderer) willDeclare(ctx context.Context, p *proposal, record swarm.StackRecord, name swarm.StackName, matches func(swarm.Volume) bool) (bool, error) {
 	for _, c := range p.candidates {
-		if c.found.Name == name && c.stack != nil {
+		if c.found.Name == name && c.stack != nil && !c.onlyInPlan() {
 			return slices.ContainsFunc(c.stack.Volumes, matches), nil
 		}
 	}
@@ -267,7 +267,9 @@ func (r *renderer) droppedWith(ctx context.Context, p *proposal, removed swarm.S
 	}
 	users, replaced := []*swarm.Stack{load(removed.Accepted)}, make(map[swarm.StackName]bool) // see abandonedData
 	for _, c := range p.candidates {
-		users, replaced[c.found.Name] = append(users, c.stack), true
+		if !c.onlyInPlan() {
+			users, replaced[c.found.Name] = append(users, c.stack), true
+		}
 	}
 	for _, record := range p.removed {
 		replaced[record.Name] = true

@@ -53,8 +53,8 @@ func (r *renderer) writersAfter(ctx context.Context, p *proposal) (future guard.
 	}
 	candidates := make(map[swarm.StackName]*candidate)
 	for _, c := range p.candidates {
-		if c.planned && c.touch == touchNo && c.problem == nil && c.record.Problem == nil {
-			continue // the push would leave this stack out, so its record decides
+		if c.onlyInPlan() {
+			continue
 		}
 		if candidates[c.found.Name] = c; c.proceeds() {
 			future.Add(c.healthy, c.accepted, c.stack, c.stack)

@@ -77,6 +77,11 @@ type candidate struct {
 	starts  []string // services that get new containers even if they are unchanged
 }
 
+// onlyInPlan reports whether the push would leave a planned stack out, so that its record decides.
+func (c *candidate) onlyInPlan() bool {
+	return c.planned && c.touch == touchNo && c.problem == nil && c.record.Problem == nil
+}
+
 // load renders the stacks of a commit whose files differ from what was last
 // read, those that wait for something outside of the cluster, and those that
 // another build of gitswarm has read last.

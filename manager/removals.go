@@ -171,7 +171,7 @@ func (r *renderer) remainingOwners(ctx context.Context, p *proposal, removed *sw
 	}
 	refused := make(map[swarm.StackName]bool)
 	for _, c := range p.candidates {
-		if refused[c.found.Name] = c.stack == nil; c.stack != nil {
+		if refused[c.found.Name] = c.stack == nil; c.stack != nil && !c.onlyInPlan() {
 			owners, skipped[c.found.Name] = append(owners, c.stack), true
 		}
 	}
