@@ -1,12 +1,14 @@
 package manager
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/gitswarm/gitswarm/gitsync"
+	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/manager/internal/manual"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/sources"
@@ -27,6 +29,12 @@ func (a *accepter) updateRunning(ctx context.Context, view *store.View, source s
 			continue
 		}
 		absent := !slices.ContainsFunc(found, func(f gitsync.Found) bool { return f.Name == record.Name }) // its removal or rename waits
+		if absent && hasTwoCommits(*record) && record.Applied == nil && !record.Removing {
+			const why = "the stack did not get the new variables, because it has containers of two commits"
+			if err := a.declineVariables(ctx, view, source, *record, why); err != nil {
+				return nil, err
+			}
+		}
 		if !runsEarlierCommit(*record, absent) {
 			continue
 		}
@@ -43,8 +51,23 @@ func (a *accepter) updateRunning(ctx context.Context, view *store.View, source s
 		case used:
 			results[record.Name] = ""
 		}
+		if why := results[record.Name]; absent && why != "" {
+			if err := a.declineVariables(ctx, view, source, *record, why); err != nil {
+				return nil, err
+			}
+		}
 	}
 	return results, nil
+}
+
+// declineVariables ends the wait for the variables of a stack that is no longer in git. No commit would do that.
+func (a *accepter) declineVariables(ctx context.Context, view *store.View, source swarm.Source, record swarm.StackRecord, why string) error {
+	renamed := &swarm.Problem{Kind: swarm.ProblemWaiting, Text: "a later commit renames the stack; " + why, Superseded: true}
+	update := revisions.Update(record, record.Head, cmp.Or(record.Problem, renamed))
+	update.Head.Variables = view.Variables(source.ID, record.Name, false)
+	update.Warnings = []swarm.Finding{{Rule: changelog.VariablesRule, Class: swarm.Warned, Text: why}}
+	accept := &store.AcceptStacks{Source: source.ID, Status: source.Status, Stacks: []store.AcceptStack{update}}
+	return a.write(ctx, &proposal{view: view}, store.Command{AcceptStacks: accept})
 }
 
 // postponeVariables keeps new variables pending for each stack whose commit is blocked, unless
@@ -67,11 +90,15 @@ func needsRunningUpdate(view *store.View, name swarm.StackName) bool {
 }
 
 // runsEarlierCommit reports whether all of a stack's containers are from one commit before its newest.
-// They are from two in a paused rollout, and after only some rollback groups were rolled back.
 func runsEarlierCommit(record swarm.StackRecord, absent bool) bool {
 	base := revisions.Base(record)
-	mixed := record.Rollout.Phase == swarm.PhasePaused || record.Rollout.Groups != nil
-	return base.Content != "" && (absent || base.Revision != record.Head.Revision) && !mixed && record.Applied == nil && !record.Removing
+	earlier := base.Content != "" && (absent || base.Revision != record.Head.Revision)
+	return earlier && !hasTwoCommits(record) && record.Applied == nil && !record.Removing
+}
+
+// hasTwoCommits is true in a paused rollout, and after only some rollback groups were rolled back.
+func hasTwoCommits(record swarm.StackRecord) bool {
+	return record.Rollout.Phase == swarm.PhasePaused || record.Rollout.Groups != nil
 }
 
 // deployVariables renders the commit that a stack runs with its stored variables, and admits the
