@@ -57,6 +57,14 @@ func (p *proposal) resumes(c *candidate) bool {
 	return (builtCommit || p.consent.by == byAdmission) && !heldNext && record.Admission != nil
 }
 
+// baseFailedSinceAdmission reports whether a waiting commit was admitted during a rollout that has turned back since.
+func (p *proposal) baseFailedSinceAdmission(record swarm.StackRecord) bool {
+	commit, found := p.view.CommitResult(record.Source, record.Head.Revision.Commit())
+	rollout := record.Rollout
+	during := found && !commit.Began.Before(rollout.Began) && !commit.Began.After(rollout.Turned)
+	return during && rollout.To.Content == record.Accepted.Content
+}
+
 // hasUnapprovedRisk reports whether a problem has a risk that was not approved for a stack's waiting revision.
 // The removal of a stack may have been admitted without approval, so it is never new.
 func hasUnapprovedRisk(record swarm.StackRecord, problem *swarm.Problem) bool {
