@@ -123,6 +123,9 @@ func TestACheckOfANetworkNamesThePortThatAFirewallDrops(t *testing.T) {
 	commit, err := c.repo.Push("shop: begin")
 	must(t, err)
 	c.on(asked, 0, "status", "--wait", "--revision", commit, "--timeout", "90s")
+	// Without a health check or a monitor period, the rollout can end before db listens, and before
+	// the other node has its address.
+	c.untilPrints(asked, "shop/web can reach shop/db", "network", "check", "shop/web", "shop/db", "--port", "8080")
 	t.Log("\n" + c.on(asked, 0, "network", "check", "shop/web", "shop/db", "--port", "8080"))
 	must(t, to.Silence(4789))
 	defer func() { must(t, to.Heal()) }()
