@@ -130,9 +130,16 @@ func (r *report) print(lines []string) { fmt.Fprint(r.out, strings.Join(lines, "
 // firstMessages returns the start of a failed test's first messages. They name the failure, whereas
 // the later ones are usually diagnostics, such as the logs of daemons.
 func firstMessages(output []string) (messages []string) {
-	const maxMessages, maxLength = 10, 300
+	const maxLines, maxDetails, maxLength = 24, 14, 300
+	begun := 0
 	for _, line := range output {
-		if len(messages) < maxMessages && logLine.MatchString(line) {
+		begins := logLine.MatchString(line)
+		if begins {
+			begun++
+		}
+		// The rest of the first message is often the output of the command that failed.
+		detail := begun == 1 && len(messages) <= maxDetails && strings.HasPrefix(line, "        ")
+		if len(messages) < maxLines && (begins || detail) {
 			messages = append(messages, fmt.Sprintf("%.*s", maxLength, strings.TrimSpace(line)))
 		}
 	}

@@ -43,7 +43,7 @@ func TestReportShowsEveryFailureAndTheReasonOfEverySkip(t *testing.T) {
 		"  "+sample+"mixed: TestFails/inner\n", "  "+sample+"crash", "  "+sample+"broken\n",
 		"\n1 passed, 4 failed, 2 skipped\n")
 	_, summary, _ := strings.Cut(output, "\nFailed:\n")
-	contains(t, summary, "got 1, want 2")
+	contains(t, summary, "got 1, want 2", "the output of a command")
 	if strings.Contains(output, "noise") {
 		t.Errorf("tests that did not fail have output:\n%s", output)
 	}
