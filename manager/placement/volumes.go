@@ -98,26 +98,6 @@ func ownsVolume(stackView reconciler.View, id swarm.VolumeID) bool {
 	return swarm.ServiceID(id).Stack() == stackView.Record.Name || ownership.Owns(stackView.Accepted, id) || ownership.Owns(stackView.Healthy, id)
 }
 
-// seedNode returns the node on which a new volume must be created, or "" if any node will do. A
-// volume that is seeded from the replica's previous container must be on that container's node.
-func seedNode(view *store.View, stackView reconciler.View, service swarm.Service, task swarm.Task, id swarm.VolumeID) swarm.NodeID {
-	last := lastTask(stackView.Tasks, task)
-	node, known := view.Node(last.Node)
-	if !known || !TakesTasks(node) {
-		return ""
-	}
-	old, found := ServiceOf(stackView, last)
-	if !found {
-		return ""
-	}
-	for _, mount := range policy.Inherited(old, service) {
-		if swarm.NewVolumeID(stackView.Record.Name, mount.Source) == id {
-			return last.Node
-		}
-	}
-	return ""
-}
-
 // inheritedVolumes returns the volumes that a newer revision added and seeded with the data of the
 // replica's container. It applies during a rollback to a revision that does not have those volumes.
 func inheritedVolumes(view *store.View, stackView reconciler.View, service swarm.Service, task swarm.Task) []swarm.KeptVolume {

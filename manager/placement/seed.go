@@ -1,0 +1,92 @@
+package placement
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/policy"
+	"github.com/gitswarm/gitswarm/reconciler"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// A volumeUser is a replica that is about to mount a new volume.
+type volumeUser struct {
+	service *swarm.Service
+	last    swarm.Task // zero if it is new
+}
+
+// seedNode returns the node on which a new volume must be created, or "" if any node will do. A volume that
+// is seeded from a replica's previous container must be on that container's node. The services that share
+// it all get the same result, or each would write to a copy of its own.
+func seedNode(view *store.View, stack reconciler.View, service swarm.Service, task swarm.Task, id swarm.VolumeID) swarm.NodeID {
+	users := usersOf(stack, service, task, id)
+	var first, suitable swarm.NodeID
+	writers := 0
+	for _, u := range users {
+		writes := func(m swarm.Mount) bool { return m.WrittenData(stack.Record.Name) == string(id) }
+		writers += number(slices.ContainsFunc(u.service.Task.Mounts, writes))
+		node, known := view.Node(u.last.Node)
+		seeds, hasData := u.seeds(stack, id)
+		if !seeds || !known || !TakesTasks(node) {
+			continue
+		}
+		if hasData {
+			return node.ID
+		}
+		first = cmp.Or(first, node.ID)
+		if !slices.ContainsFunc(users, func(other volumeUser) bool { return !other.canRunOn(view, stack, &node) }) {
+			suitable = cmp.Or(suitable, node.ID)
+		}
+	}
+	if writers > 1 { // the approval of swarm.RiskMergedData covers files that are not copied
+		return suitable
+	}
+	return first
+}
+
+// usersOf returns a task's replica, and those of the same slot that must use the same copy of a volume.
+func usersOf(stack reconciler.View, service swarm.Service, task swarm.Task, id swarm.VolumeID) (users []volumeUser) {
+	mounts := func(_, other *swarm.Service) bool {
+		return slices.Contains(MountedVolumes(stack.Record.Name, *other), id)
+	}
+	var group []*swarm.Service
+	if isShared(stack, service, id) {
+		group = linkedServices(stack, service, mounts)
+	}
+	if len(group) < 2 {
+		return []volumeUser{{&service, lastTask(stack.Tasks, task)}}
+	}
+	for _, member := range group {
+		task.Service = swarm.NewServiceID(stack.Record.Name, member.Name)
+		users = append(users, volumeUser{member, lastTask(stack.Tasks, task)})
+	}
+	return users
+}
+
+// seeds reports whether a volume begins with files of the previous container, and whether those are declared as data.
+func (u volumeUser) seeds(stack reconciler.View, id swarm.VolumeID) (seeds, hasData bool) {
+	old, found := ServiceOf(stack, u.last)
+	if !found {
+		return false, false
+	}
+	for _, mount := range policy.Inherited(old, *u.service) {
+		if swarm.NewVolumeID(stack.Record.Name, mount.Source) == id {
+			return true, old.Task.CoverOf(mount.Target).Mount != nil || slices.Contains(old.Image.Volumes, mount.Target)
+		}
+	}
+	return false, false
+}
+
+// canRunOn reports whether neither constraints nor other data keep the replica from a node.
+func (u volumeUser) canRunOn(view *store.View, stack reconciler.View, node *swarm.Node) bool {
+	_, anonymous := u.service.AnonymousData()
+	moves := u.last.Node != "" && u.last.Node != node.ID
+	if !u.service.Fits(node) || moves && (anonymous || u.service.WritesFolders()) {
+		return false
+	}
+	return !slices.ContainsFunc(MountedVolumes(stack.Record.Name, *u.service), func(id swarm.VolumeID) bool {
+		kept, _ := VolumesNamed(view, id)
+		return len(kept) > 0 && !slices.ContainsFunc(kept, func(v swarm.KeptVolume) bool { return v.Node == node.ID })
+	})
+}
