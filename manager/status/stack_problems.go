@@ -135,7 +135,11 @@ func (s Snapshot) syncProblem(r swarm.StackRecord, stack Stack) (Problem, bool) 
 	case Paused:
 		if r.Rollout.From.Content == r.Rollout.To.Content { // a rollback would leave the revision that works
 			text := fmt.Sprintf("%s paused: %s", cmp.Or(r.Rollout.Operator, "restart"), r.Rollout.Why)
-			return Problem{Code: codeRolloutPaused, Since: r.Rollout.Over, Text: text, Command: "gitswarm retry " + name}, true
+			command := "gitswarm retry " + name
+			if r.Problem != nil { // a retry is for the newest commit, which is blocked
+				command = strings.TrimSuffix("gitswarm restart "+name+"/"+r.Rollout.FailedBy, "/")
+			}
+			return Problem{Code: codeRolloutPaused, Since: r.Rollout.Over, Text: text, Command: command}, true
 		}
 		command := "gitswarm rollback " + name
 		if r.Healthy.Content == "" { // it would go back to nothing
