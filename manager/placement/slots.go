@@ -33,7 +33,7 @@ func usableVolumes(stackView reconciler.View, service swarm.Service, task swarm.
 	default:
 		usable = slices.DeleteFunc(kept, func(v swarm.KeptVolume) bool { return v.Slots != "" })
 	}
-	if at := successor(usable, dropped, lastTask(stackView.Tasks, task).Node); at >= 0 {
+	if at := successor(usable, dropped, lastUser(stackView, task, id).Node); at >= 0 {
 		return usable[at : at+1]
 	}
 	if task.Slot > 1 || len(usable) < 2 {
@@ -43,6 +43,23 @@ func usableVolumes(stackView reconciler.View, service swarm.Service, task swarm.
 		usable = first
 	}
 	return oldest(usable)
+}
+
+// lastUser is lastTask without the tasks of a revision that does not mount the volume.
+func lastUser(stackView reconciler.View, task swarm.Task, id swarm.VolumeID) swarm.Task {
+	var users []swarm.Task
+	for _, t := range stackView.Tasks {
+		if t.Service != task.Service || t.Slot != task.Slot {
+			continue
+		}
+		if service, known := ServiceOf(stackView, t); !known || slices.Contains(MountedVolumes(stackView.Record.Name, service), id) {
+			users = append(users, t)
+		}
+	}
+	if last := lastTask(users, task); last.Node != "" {
+		return last
+	}
+	return lastTask(stackView.Tasks, task)
 }
 
 func copiesOfSlot(copies []swarm.KeptVolume, slot int) []swarm.KeptVolume {

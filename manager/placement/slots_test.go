@@ -113,3 +113,17 @@ func TestSlotsAreAdoptedOnceAndOutliveTheTasks(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
+
+func TestARollbackReturnsToTheCopyThatTheReplicaWrote(t *testing.T) {
+	db, failed := withVolume("db", 1), dbTask(1, "a", swarm.TaskFailed, 2)
+	failed.Spec = "without the volume"
+	stackView := reconciler.View{
+		Record: swarm.StackRecord{Name: "shop"}, Tasks: []swarm.Task{dbTask(1, "b", swarm.TaskStopped, 1), failed},
+		Healthy:  &swarm.Stack{Services: []swarm.Service{db}},
+		Accepted: &swarm.Stack{Services: []swarm.Service{{Name: "db", Spec: failed.Spec}}},
+	}
+	split := []swarm.KeptVolume{{ID: "shop/data", Node: "a", Slots: "1"}, {ID: "shop/data", Node: "b", Slots: "1"}}
+	if got := usableVolumes(stackView, db, failed, "shop/data", split, nil); len(got) != 1 || got[0].Node != "b" {
+		t.Errorf("got %v, want the copy on b", got)
+	}
+}
