@@ -137,7 +137,7 @@ func (s Snapshot) syncProblem(r swarm.StackRecord, stack Stack) (Problem, bool) 
 			text := fmt.Sprintf("%s paused: %s", cmp.Or(r.Rollout.Operator, "restart"), r.Rollout.Why)
 			command := "gitswarm retry " + name
 			if r.Problem != nil { // a retry is for the newest commit, which is blocked
-				command = strings.TrimSuffix("gitswarm restart "+name+"/"+r.Rollout.FailedBy, "/")
+				command = strings.TrimSuffix("gitswarm restart "+name+"/"+swarm.DeclaredService(failedService(r.Rollout)), "/")
 			}
 			return Problem{Code: codeRolloutPaused, Since: r.Rollout.Over, Text: text, Command: command}, true
 		}
@@ -294,16 +294,22 @@ func lastFailure(r swarm.StackRecord) swarm.Quarantined {
 	return swarm.Quarantined{Revision: r.Rollout.To.Revision, Why: r.Rollout.Why}
 }
 
+// failedService returns the name of the service whose replica failed a rollout, or "".
+func failedService(rollout swarm.Rollout) string {
+	replica := rollout.FailedBy // "web.1", or "web@NODE" for a global service; the name may have dots too
+	if i := strings.LastIndexAny(replica, ".@"); i > 0 {
+		return replica[:i]
+	}
+	return replica
+}
+
 // logsCommand shows the output of the replica that failed. It names the revision only if a container
 // of it is known: the replica may never have started, or come from a commit that this one superseded.
 func (s Snapshot) logsCommand(r swarm.StackRecord, revision swarm.Revision) string {
 	if r.Rollout.FailedBy == "" {
 		return "gitswarm inspect " + string(r.Name)
 	}
-	service := r.Rollout.FailedBy // "web.1", or "web@NODE" for a global service; the name may have dots too
-	if i := strings.LastIndexAny(service, ".@"); i > 0 {
-		service = service[:i]
-	}
+	service := failedService(r.Rollout)
 	id := swarm.NewServiceID(r.Name, service)
 	ranRevision := func(t swarm.Task) bool {
 		started := t.Node != "" && t.Status.State >= swarm.TaskStarting
