@@ -438,16 +438,8 @@ func (o observation) service(id string) (s api.Service) {
 	return s
 }
 
-// count returns how many containers a service has. After a rollback across a rename, their
-// environment has the stack's former name.
-func (o observation) count(service string) (n int) {
-	for _, k := range o.running {
-		if k.service() == service || strings.HasPrefix(k.id, service+".") {
-			n++
-		}
-	}
-	return n
-}
+// count returns how many containers a service has, including those from before its stack was renamed.
+func (w *world) count(service string) int { return w.countAcrossRename(w.running, service) }
 
 // of returns the containers of a stack or a service.
 func (o observation) of(target string) []container {
