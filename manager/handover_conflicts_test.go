@@ -71,11 +71,10 @@ func TestAMoveWaitsUntilItsStoppedReceiverStarts(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		stopsFirst bool
-		exit       int
 		phase      swarm.Phase
 	}{
-		"stopped before the push":    {true, status.CodeHeld, swarm.PhaseWaiting},
-		"stopped during the rollout": {false, status.CodeFailed, swarm.PhaseRolledBack},
+		"stopped before the push":    {true, swarm.PhaseWaiting},
+		"stopped during the rollout": {false, swarm.PhaseProgressing},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := siteBeforeMove(t, web("1", serviceWith("app", siteKeys)))
@@ -92,7 +91,7 @@ func TestAMoveWaitsUntilItsStoppedReceiverStarts(t *testing.T) {
 				s.until("shop has begun", func(v *store.View) bool { return backendOf(v, "shop/side").ID != "" })
 				must(t, s.manager.SetStopped(t.Context(), "data", true, "ana"))
 			}
-			s.headExitsWith(c.exit)
+			s.headExitsWith(status.CodeHeld)
 			s.untilStatusReports("because stack data is stopped")
 			if got := s.record("shop").Rollout.Phase; got != c.phase {
 				t.Errorf("shop's rollout is %s, want %s", got, c.phase)
@@ -123,4 +122,19 @@ func TestAFailingStackDoesNotRegainItsMovedAlias(t *testing.T) {
 	}
 	s.pushMove(map[string]string{"next/compose.yaml": frontends(frontend("web", "0s", 0))})
 	s.until("shop has the alias again", func(v *store.View) bool { return !withheld(v) })
+}
+
+func TestADatabaseStartsInAStackWhoseDomainCannotMove(t *testing.T) {
+	s := siteBeforeMove(t, withDatabase("{}"))
+	site, plain := web("1", serviceWith("app", siteKeys)), web("1", "")
+	s.pushAndApprove(map[string]string{"data/compose.yaml": site, "blog/compose.yaml": plain})
+	s.healthy("data")
+	s.healthy("blog")
+	must(t, s.manager.SetStopped(t.Context(), "blog", true, "ana"))
+	s.pushAndApprove(map[string]string{"data/compose.yaml": web("1", serviceWith("app", "")), "blog/compose.yaml": site})
+	s.headExitsWith(status.CodeHeld)
+	receiver := strings.Replace(withDatabase(wasShopVolume), "services:\n", "services:\n"+serviceWith("app", ""), 1)
+	s.pushAndApprove(map[string]string{"shop/compose.yaml": withDatabase(""), "data/compose.yaml": receiver})
+	s.databaseRunsIn("data", "data")
+	s.siteIsAt("data/app")
 }

@@ -8,5 +8,5 @@ type Handover struct {
 	Failed bool      `cbor:"3,keyasint,omitempty"` // Peer cannot do its part until someone fixes it
 	Ready  bool      `cbor:"4,keyasint,omitempty"` // this stack waits for nothing but the move
 
-	Blocked bool `cbor:"5,keyasint,omitempty"` // Peer waits for a person or a deployment window
+	Blocked bool `cbor:"5,keyasint,omitempty"` // Peer waits for an operator or a deployment window
 }

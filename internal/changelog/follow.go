@@ -91,11 +91,14 @@ func (p *Part) followScale(stack Stack) State {
 // one fails, the reconciler still restarts the revision that it returns to.
 func (p *Part) followRestart(stack Stack) State {
 	rollout := stack.Rollout
+	if state := OfRollout(rollout); state.Outcome == Waiting && rollout.Phase == swarm.PhaseWaiting {
+		return state
+	}
 	if rollout.ID < p.FirstRollout || rollout.To.Content != p.To.Content {
 		return State{Outcome: Running, Cause: Settling}
 	}
 	p.Rollout = rollout.ID
-	return OfPhase(rollout.Phase, rollout.Why)
+	return OfRollout(rollout)
 }
 
 // followVariables follows whichever revision is rendered with the part's variables.
@@ -155,10 +158,7 @@ func (p *Part) followAccepted(stack Stack) State {
 		return State{Outcome: Superseded}
 	case begun:
 		p.Rollout = rollout.ID
-		if rollout.Phase == swarm.PhaseWaiting && rollout.Handover.Blocked {
-			return State{Waiting, Held, rollout.Handover.Why}
-		}
-		return OfPhase(rollout.Phase, rollout.Why)
+		return OfRollout(rollout)
 	case quarantine >= 0:
 		return State{Failed, Quarantined, stack.Quarantine[quarantine].Why}
 	case rollout.To.Content != content:
@@ -181,6 +181,15 @@ func withoutRollout(stack Stack) State {
 		return State{Outcome: Running, Cause: Settling}
 	}
 	return State{Outcome: Pending}
+}
+
+// OfRollout returns the state of the part that a rollout carries out.
+func OfRollout(rollout swarm.Rollout) State {
+	idle := rollout.Phase == swarm.PhaseWaiting || rollout.Phase == swarm.PhaseProgressing && rollout.Handover.Ready
+	if idle && rollout.Handover.Blocked {
+		return State{Waiting, Held, rollout.Handover.Why}
+	}
+	return OfPhase(rollout.Phase, rollout.Why)
 }
 
 // OfPhase returns the state of a part whose rollout is in the given phase.

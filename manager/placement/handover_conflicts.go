@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -14,20 +15,18 @@ func (h *handovers) obstacles() (found []string) {
 	own := h.stack.Record
 	for _, m := range h.incoming(except(h.wanted(own.Name, h.stack.Accepted), h.served(own))...) {
 		giver := h.record(m.from.service.Stack())
-		asks := giver.Problem != nil && giver.Problem.Kind == swarm.ProblemApproval
+		blocked := h.blockedState(giver)
+		loaded := giver.Head.Content != "" || !headFailed(giver)
+		waits := loaded && (blocked != "" || giver.Held() || giver.AwaitsBuild())
 		switch {
 		case !h.exclusive(m), h.returns(m), h.ceded(m):
 		case h.offered(m):
 			if rival := h.rival(m.to); rival != "" {
 				found = append(found, refusal(m.to, rival).Why)
 			}
-		case (asks || giver.Held() || giver.AwaitsBuild()) && h.gives(m, h.content(giver.Head)):
-			state := "is not deployed yet"
-			if asks {
-				state = "needs approval"
-			}
-			found = append(found, fmt.Sprintf("%s still serves %s, because the change to stack %s %s; see `gitswarm status %[3]s`",
-				m.from.service, m.from, giver.Name, state))
+		case waits && h.gives(m, h.content(giver.Head)):
+			found = append(found, fmt.Sprintf("%s still serves %s, because stack %s %s; see `gitswarm status %[3]s`",
+				m.from.service, m.from, giver.Name, cmp.Or(blocked, "has yet to deploy its change")))
 		case isRollback(own) && h.droppedInGit(m.to):
 			found = append(found, fmt.Sprintf("%s now serves %s; also roll back stack %s to a change before the move "+
 				"(see `gitswarm stack history %[3]s`), or revert the commit", m.from.service, m.from, giver.Name))

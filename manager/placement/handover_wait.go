@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/singlewriter"
+	"github.com/gitswarm/gitswarm/manager/internal/joint"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/reconciler"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -39,12 +40,33 @@ func (p *Placer) Handovers(view *store.View, stack reconciler.View) (result reco
 	waits, displaced := h.awaitedReceivers(dropped, wanted, next)
 	waits, result.Displaced = append(waits, givers...), displaced
 	if len(waits) > 0 {
-		failed := slices.IndexFunc(waits, func(w swarm.Handover) bool { return w.Failed })
-		result.Handover = waits[max(failed, 0)]
-		blocked := slices.ContainsFunc(waits, func(w swarm.Handover) bool { return w.Blocked })
-		result.Postpones = blocked || len(givers) == 0 && !addsResources(stack.Healthy, next)
+		decisive := slices.IndexFunc(waits, func(w swarm.Handover) bool { return w.Failed })
+		if decisive < 0 && len(displaced) == 0 {
+			decisive = slices.IndexFunc(waits, func(w swarm.Handover) bool { return w.Blocked })
+		}
+		result.Handover = waits[max(decisive, 0)]
+		neededByPeer := !result.Blocked && (len(givers) > 0 || addsResources(stack.Healthy, next))
+		result.Postpones = !neededByPeer && !h.replacesStoppedService(next)
 	}
 	return result, h.err
+}
+
+// replacesStoppedService reports whether another stack has stopped, or is stopping, a service for this one.
+func (h *handovers) replacesStoppedService(next *swarm.Stack) bool {
+	if len(h.stack.Record.Joint.Commits) == 0 || next == nil {
+		return false
+	}
+	taken := joint.Taken(h.stack.Healthy, next)
+	for giver := range h.view.EachStack() {
+		if !giver.Joint.MayReturn() || !h.isPeer(giver) {
+			continue
+		}
+		given := joint.Given(h.content(giver.Joint.From), h.next(*giver))
+		if anyPair(given, taken, func(a, b joint.Item) bool { return a == b }) {
+			return true
+		}
+	}
+	return false
 }
 
 // isActive reports whether a service has a replica that runs or may be restarted.
@@ -112,24 +134,6 @@ func (h *handovers) awaitedReceivers(dropped, wanted []claim, next *swarm.Stack)
 		break
 	}
 	return waits, displaced
-}
-
-// revoked returns a claim that this stack has waited to give away, and that its newest commit may keep after
-// all. While that commit waits, as for a build, the receiver can already have withdrawn its request.
-func (h *handovers) revoked(dropped, wanted []claim) (claim, bool) {
-	own := h.stack.Record
-	hasLaterCommit := own.Problem != nil && own.Applied == nil && own.Problem.Kind != swarm.ProblemQuarantine
-	if own.Rollout.Handover.Peer == "" || !hasLaterCommit {
-		return claim{}, false
-	}
-	removes := own.Held() || own.Problem.Kind == swarm.ProblemApproval
-	unreadable, kept := own.Head.Content == "" && !removes, h.wanted(own.Name, h.content(own.Head))
-	for _, c := range dropped {
-		if (unreadable || slices.ContainsFunc(kept, c.overlaps)) && !slices.ContainsFunc(wanted, c.overlaps) {
-			return c, true
-		}
-	}
-	return claim{}, false
 }
 
 // laggingSource returns another source of the same branch that is at a different commit, or "". The commit
@@ -203,39 +207,11 @@ func (h *handovers) waitFor(peer swarm.StackRecord, m move) swarm.Handover {
 	reason := fmt.Sprintf("until stack %s is ready for the move to %s", peer.Name, m.to.service)
 	if wait.Failed {
 		reason = fmt.Sprintf("instead of %s, because stack %s failed to deploy", m.to.service, peer.Name)
-	} else if state := h.blockedState(peer); state != "" {
-		reason = fmt.Sprintf("instead of %s, because stack %s %s", m.to.service, peer.Name, state)
-		wait.Blocked, wait.Failed = true, hasBegun(h.stack.Record) // a rollout does not stay half done indefinitely
+	} else if blocker := h.blocker(peer, m); blocker != "" {
+		wait.Blocked, reason = true, fmt.Sprintf("instead of %s, because %s", m.to.service, blocker)
 	}
 	wait.Why = fmt.Sprintf("%s still serves %s %s", m.from.service, m.from, reason)
 	return wait
-}
-
-// blockedState describes what keeps a peer from its part until a person acts or a window opens, or returns "".
-func (h *handovers) blockedState(peer swarm.StackRecord) string {
-	underWay := peer.Accepted.Content != peer.Healthy.Content && !rolloutFailed(peer)
-	switch {
-	case peer.Leaves():
-	case peer.IsStopped():
-		return "is stopped"
-	case peer.Suspended != "":
-		return "is suspended"
-	case peer.Problem == nil, underWay: // the problem is that of a later commit
-	case peer.Problem.Kind == swarm.ProblemApproval:
-		return "needs approval"
-	case peer.Problem.Kind == swarm.ProblemApplied:
-		return "was applied manually"
-	case peer.Held() && !peer.Problem.Hold.Opens.IsZero():
-		return "waits for a deployment window"
-	case peer.Held() && peer.Problem.Hold.Blocked && peer.Problem.Hold.After != h.stack.Record.Name:
-		return "waits for stack " + string(peer.Problem.Hold.After)
-	}
-	return ""
-}
-
-// hasBegun reports whether the rollout of a stack's accepted revision has changed a container.
-func hasBegun(r swarm.StackRecord) bool {
-	return !r.Removing && r.Rollout.To.Content == r.Accepted.Content && !r.Rollout.Touched.IsZero()
 }
 
 // chain returns a stack, the one that it waits for, and so on. It ends before this stack and before a cycle.
@@ -289,7 +265,7 @@ func (h *handovers) goesFirst(receiver swarm.StackRecord, next *swarm.Stack, sto
 	seen := make(map[swarm.StackName]bool)
 	for receiver.Held() && receiver.Problem.Hold.After != "" && !seen[receiver.Name] {
 		if seen[receiver.Name] = true; receiver.Problem.Hold.After == h.stack.Record.Name {
-			return !h.stack.Record.Removing // after: cannot name a removed stack, so this hold is about to end
+			return !h.stack.Record.Removing // no stack deploys after a removed one, so the hold is about to end
 		}
 		receiver = h.record(receiver.Problem.Hold.After)
 	}

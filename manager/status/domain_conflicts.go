@@ -56,6 +56,8 @@ func (s Snapshot) handoverProblem(r swarm.StackRecord, stack Stack) (Problem, bo
 		}
 	case r.Rollout.Withdrawn && stack.Sync == RolledBack:
 		problem.Code, problem.Since, problem.Text = codeRolledBack, r.Rollout.Over, s.rolledBackProblem(r, stack).Text
+	case handover.Ready && handover.Blocked && stack.Sync == Rolling:
+		problem.Since, problem.Text = r.Rollout.Began, shortCommit(r.Rollout.To.Revision)+" is waiting: "+handover.Why
 	case handover.Ready && stack.Sync == Waiting && r.Problem == nil:
 		problem.Since, problem.Text = r.Rollout.Began, rolloutWaitProblem(r).Text
 	}

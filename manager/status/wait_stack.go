@@ -27,6 +27,9 @@ func (w wait) judgeCurrent(r swarm.StackRecord) (outcome Outcome, ok bool) {
 	if handover := r.Rollout.Handover; r.Removing && handover.Failed {
 		return Outcome{CodeFailed, "failed", fmt.Sprintf("%s: not removed: %s", r.Name, handover.Why)}, true
 	}
+	if r.Leaves() && r.Rollout.Handover.Blocked {
+		return blockedMoveOutcome(string(r.Name)+": the removal", r.Rollout.Handover), true
+	}
 	if r.Removing {
 		outcome, ok := heldOutcome(r, source)
 		if !ok {
@@ -165,6 +168,9 @@ func (w wait) restartDue(r swarm.StackRecord) bool {
 func (w wait) judgeRollout(r swarm.StackRecord) (Outcome, bool) {
 	rollout := r.Rollout
 	name := fmt.Sprintf("%s: %s", r.Name, rollout.To.Revision.Short())
+	if changelog.OfRollout(rollout).Outcome == changelog.Waiting {
+		return blockedMoveOutcome(name, rollout.Handover), true
+	}
 	switch rollout.Phase {
 	case swarm.PhaseFailed, swarm.PhaseRolledBack, swarm.PhasePaused:
 		if rollout.ID > w.goal.After {
@@ -175,9 +181,6 @@ func (w wait) judgeRollout(r swarm.StackRecord) (Outcome, bool) {
 		}
 		return w.judgeServices(r)
 	case swarm.PhaseWaiting:
-		if handover := rollout.Handover; handover.Blocked {
-			return Outcome{CodeHeld, "held", fmt.Sprintf("%s is waiting: %s → gitswarm status %s", name, handover.Why, handover.Peer)}, true
-		}
 		return Outcome{Text: fmt.Sprintf("%s is waiting: %s", name, rollout.Why)}, false
 	case swarm.PhaseHealthy:
 		return w.judgeServices(r)
@@ -190,6 +193,10 @@ func (w wait) judgeRollout(r swarm.StackRecord) (Outcome, bool) {
 		}
 	}
 	return Outcome{Text: string(r.Name) + ": " + w.progress(r, w.stackOf(r))}, false
+}
+
+func blockedMoveOutcome(subject string, handover swarm.Handover) Outcome {
+	return Outcome{CodeHeld, "held", fmt.Sprintf("%s is waiting: %s → gitswarm status %s", subject, handover.Why, handover.Peer)}
 }
 
 func heldOutcome(r swarm.StackRecord, source swarm.Source) (Outcome, bool) {
