@@ -68,8 +68,8 @@ func (r *renderer) guardData(ctx context.Context, p *proposal) (failed error) {
 		}
 		change := p.guardedChange(c)
 		change.Running, change.Mounted = c.withoutTakenDown(runningServices(p.view, c.record, c.before, c.accepted)), mounted
-		if change.Resumed && p.baseFailedSinceAdmission(c.record) { // the risks of that revision were judged already
-			change.Before, change.Running = c.accepted, c.accepted
+		if change.Resumed && p.baseFailedSinceAdmission(c.record) {
+			change.Running = withoutApprovedRemovals(change.Running, c.accepted, c.stack)
 		}
 		if !change.Resumed { // only a later commit can drop a takeover
 			change.Dropped = p.unclaimed(c)

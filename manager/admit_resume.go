@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/gitswarm/gitswarm/internal/approval"
+	"github.com/gitswarm/gitswarm/manager/internal/guard"
 	"github.com/gitswarm/gitswarm/manager/internal/manual"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -57,12 +58,27 @@ func (p *proposal) resumes(c *candidate) bool {
 	return (builtCommit || p.consent.by == byAdmission) && !heldNext && record.Admission != nil
 }
 
-// baseFailedSinceAdmission reports whether a waiting commit was admitted during a rollout that has turned back since.
+// baseFailedSinceAdmission reports whether a waiting commit was admitted during a rollout that has rolled back since.
 func (p *proposal) baseFailedSinceAdmission(record swarm.StackRecord) bool {
 	commit, found := p.view.CommitResult(record.Source, record.Head.Revision.Commit())
 	rollout := record.Rollout
 	during := found && !commit.Began.Before(rollout.Began) && !commit.Began.After(rollout.Turned)
 	return during && rollout.To.Content == record.Accepted.Content
+}
+
+// withoutApprovedRemovals leaves out the running services that a failed revision was admitted to remove. It
+// keeps them if another service may take their place, which would miss the rows since the rollback.
+func withoutApprovedRemovals(running, failed, next *swarm.Stack) *swarm.Stack {
+	if running == nil || len(guard.NewWriters(running, next)) > 0 {
+		return running
+	}
+	rest := *running
+	rest.Services = slices.DeleteFunc(slices.Clone(rest.Services), func(s swarm.Service) bool {
+		_, kept := failed.Service(s.Name)
+		_, returns := next.Service(s.Name)
+		return !kept && !returns
+	})
+	return &rest
 }
 
 // hasUnapprovedRisk reports whether a problem has a risk that was not approved for a stack's waiting revision.
