@@ -1,8 +1,9 @@
 package placement
 
 import (
-	"cmp"
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/policy"
@@ -18,31 +19,43 @@ type volumeUser struct {
 
 // seedNode returns the node on which a new volume must be created, or "" if any node will do. A volume that
 // is seeded from a replica's previous container must be on that container's node. The services that share
-// it all get the same result, or each would write to a copy of its own.
-func seedNode(view *store.View, stack reconciler.View, service swarm.Service, task swarm.Task, id swarm.VolumeID) swarm.NodeID {
-	users := usersOf(stack, service, task, id)
-	var first, suitable swarm.NodeID
+// it all get the same result, or each would write to a copy of its own. If no node suits them all, the
+// second result explains that.
+func seedNode(view *store.View, stack reconciler.View, users []volumeUser, id swarm.VolumeID) (_ swarm.NodeID, obstacle string) {
+	var withData, seeding, others []swarm.Node
+	var names []string
 	writers := 0
 	for _, u := range users {
 		writes := func(m swarm.Mount) bool { return m.WrittenData(stack.Record.Name) == string(id) }
 		writers += number(slices.ContainsFunc(u.service.Task.Mounts, writes))
+		names = append(names, u.service.Name)
 		node, known := view.Node(u.last.Node)
-		seeds, hasData := u.seeds(stack, id)
-		if !seeds || !known || !TakesTasks(node) {
-			continue
-		}
-		if hasData {
-			return node.ID
-		}
-		first = cmp.Or(first, node.ID)
-		if !slices.ContainsFunc(users, func(other volumeUser) bool { return !other.canRunOn(view, stack, &node) }) {
-			suitable = cmp.Or(suitable, node.ID)
+		switch seeds, hasData := u.seeds(stack, id); {
+		case !known || !TakesTasks(node):
+		case hasData:
+			withData = append(withData, node)
+		case seeds:
+			seeding = append(seeding, node)
+		default:
+			others = append(others, node)
 		}
 	}
-	if writers > 1 { // the approval of swarm.RiskMergedData covers files that are not copied
-		return suitable
+	candidates := seeding
+	switch {
+	case len(withData) > 0:
+		candidates = withData
+	case len(seeding) == 0:
+		return "", ""
+	case writers > 1: // the approval of swarm.RiskMergedData covers files that are not copied
+		candidates = slices.Concat(seeding, others, stack.Nodes)
 	}
-	return first
+	for _, node := range candidates {
+		if len(users) == 1 || !slices.ContainsFunc(users, func(u volumeUser) bool { return !u.canRunOn(view, stack, &node) }) {
+			return node.ID, ""
+		}
+	}
+	return "", fmt.Sprintf("%s would share the new volume %s, but their data or constraints keep them on different nodes. "+
+		"Bring them to one node first, with `gitswarm volume move` or a constraint", strings.Join(names, " and "), view.VolumeName(id).Shown())
 }
 
 // usersOf returns a task's replica, and those of the same slot that must use the same copy of a volume.

@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -49,7 +50,8 @@ func wantedBy(view *store.View, stackView reconciler.View, service swarm.Service
 		if pinToData(&w, stackView, service, id, usableVolumes(stackView, service, task, id, kept, dropped), records) {
 			continue
 		}
-		if node := seedNode(view, stackView, service, task, id); node != "" {
+		node, obstacle := seedNode(view, stackView, usersOf(stackView, service, task, id), id)
+		if w.Blocked = cmp.Or(w.Blocked, obstacle); node != "" {
 			w.Volumes = append(w.Volumes, swarm.KeptVolume{ID: id, Node: node})
 		} else {
 			w.NewVolumes = append(w.NewVolumes, id)
