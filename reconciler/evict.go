@@ -247,9 +247,10 @@ func (s *changes) waitsForTurn(st *replica, g target) bool {
 		switch {
 		case drains && other.waitsForNode(): // its turn may last as long as its own node is drained
 			busy -= number(other.moving())
+		case !sharesTurns:
 		case drains && s.awaitsPromotion(sv) && other.any((*task).healthy): // a canary may keep its turn for hours
 			busy += number(s.begins(other))
-		case sharesTurns:
+		default:
 			busy += number(s.begins(other) || s.begun(other) && s.busy(other))
 		}
 	}

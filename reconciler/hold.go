@@ -27,7 +27,8 @@ func (s *step) holdServices(services []*service) {
 			}
 			s.tend(st, s.own(st), false)
 		}
-		if s.scaled(sv) || sv.from == nil && s.mustGiveBack() {
+		returnsToGiver := sv.from == nil && s.mustGiveBack() // the giver cannot start while this service runs
+		if s.scaled(sv) || returnsToGiver {
 			for _, st := range sv.extra {
 				s.discard(st)
 			}
