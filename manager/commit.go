@@ -77,7 +77,7 @@ type candidate struct {
 	starts  []string // services that get new containers even if they are unchanged
 }
 
-// onlyInPlan reports whether the push would leave a planned stack out, so that its record decides.
+// onlyInPlan reports whether the push would not load a planned stack. Checks then use its stored record.
 func (c *candidate) onlyInPlan() bool {
 	return c.planned && c.touch == touchNo && c.problem == nil && c.record.Problem == nil
 }

@@ -60,7 +60,8 @@ func (a *accepter) updateRunning(ctx context.Context, view *store.View, source s
 	return results, nil
 }
 
-// declineVariables ends the wait for the variables of a stack that is no longer in git. No commit would do that.
+// declineVariables ends the wait for the variables of a stack that is no longer in git. For other stacks,
+// rendering the newest commit ends it.
 func (a *accepter) declineVariables(ctx context.Context, view *store.View, source swarm.Source, record swarm.StackRecord, why string) error {
 	renamed := &swarm.Problem{Kind: swarm.ProblemWaiting, Text: "a later commit renames the stack; " + why, Superseded: true}
 	update := revisions.Update(record, record.Head, cmp.Or(record.Problem, renamed))
@@ -96,7 +97,7 @@ func runsEarlierCommit(record swarm.StackRecord, absent bool) bool {
 	return earlier && !hasTwoCommits(record) && record.Applied == nil && !record.Removing
 }
 
-// hasTwoCommits is true in a paused rollout, and after only some rollback groups were rolled back.
+// hasTwoCommits reports whether a rollout is paused, or has rolled back only some of its groups.
 func hasTwoCommits(record swarm.StackRecord) bool {
 	return record.Rollout.Phase == swarm.PhasePaused || record.Rollout.Groups != nil
 }

@@ -260,7 +260,8 @@ func (h *handovers) ceded(m move) bool {
 		return false
 	}
 	had := slices.ContainsFunc(h.wanted(former.Name, h.content(former.Healthy)), m.to.same)
-	arrives := m.to.isAlias() && !rolloutFailed(holder) && !h.gives(m, h.next(holder)) // no allocation would refuse it
+	// Unlike a domain, an alias can have two holders, so it must also be withheld until the holder's rollout ends.
+	arrives := m.to.isAlias() && !rolloutFailed(holder) && !h.gives(m, h.next(holder))
 	return had && (arrives || !h.gives(m, h.content(holder.Healthy)))
 }
 

@@ -137,10 +137,11 @@ func (w wait) judgeAsked(r swarm.StackRecord, source swarm.Source) (Outcome, boo
 	begun := r.Rollout.To.Key() == r.Accepted.Key() || quarantined(r, r.Accepted)
 	released := r.Rollout.Phase == swarm.PhaseRolledBack && !quarantined(r, r.Accepted) && r.Rollout.Again.IsZero()
 	retried := r.Applied.Local() || r.Accepted.Content != r.Healthy.Content && source.Suspended == "" // `up` or a pull asked for the same content again
-	if begun && released && retried && r.Rollout.ID <= w.goal.After && !r.Frozen() {
+	predatesRequest := begun && r.Rollout.ID <= w.goal.After
+	if predatesRequest && released && retried && !r.Frozen() {
 		return Outcome{Text: fmt.Sprintf("%s: %s is about to be retried", r.Name, r.Accepted.Revision.Short())}, false
 	}
-	if begun && r.Rollout.Phase.Ended() && r.Rollout.ID <= w.goal.After {
+	if predatesRequest && r.Rollout.Phase.Ended() {
 		if outcome, ok := w.judgeServices(r); ok {
 			return outcome, true
 		}

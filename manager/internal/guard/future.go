@@ -12,7 +12,7 @@ type Future struct {
 	all      []Writer
 	arriving []Writer // with only the mounts that their stack's healthy revision does not write
 	leaving  []Writer // of healthy revisions, with only the mounts whose data the stack stops writing
-	unproven []Writer // likewise, of stacks that have never been healthy as a whole
+	unproven []Writer // like leaving, for the accepted revisions of stacks that have never been healthy
 }
 
 // Add adds a stack that will run next. Its newest definition may be held; it is nil if that is removed
