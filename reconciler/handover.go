@@ -14,6 +14,10 @@ type Handovers struct {
 	Postpones      bool                // the rollout does not even begin until then
 	Receivers      map[string][]string // within the stack, by giver
 	Displaced      []string            // services of a removed stack that stop first, because another stack takes their data
+
+	// SwitchesData means that the rollout gives a writer other data. Once it has rolled back, only a retry
+	// repeats it, because that asks about the rows that were written meanwhile.
+	SwitchesData bool
 }
 
 // Proven returns the services whose replicas have all passed their monitor period.

@@ -22,7 +22,8 @@ func (s *step) progress() {
 		return
 	}
 	if s.view.Handovers.Failed { // its own content is not to blame, so it is not quarantined
-		s.rollout.Withdrawn = s.abort(s.view.Handovers.Why)
+		needsRetry := s.view.Handovers.SwitchesData && !s.rollout.Touched.IsZero()
+		s.rollout.Withdrawn = s.abort(s.view.Handovers.Why) && !needsRetry
 		return
 	}
 	postponed := s.view.Handovers.Postpones && s.rollout.Touched.IsZero()

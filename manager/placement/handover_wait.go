@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/singlewriter"
+	"github.com/gitswarm/gitswarm/manager/internal/guard"
 	"github.com/gitswarm/gitswarm/manager/internal/joint"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/reconciler"
@@ -45,6 +46,7 @@ func (p *Placer) Handovers(view *store.View, stack reconciler.View) (result reco
 			decisive = slices.IndexFunc(waits, func(w swarm.Handover) bool { return w.Blocked })
 		}
 		result.Handover = waits[max(decisive, 0)]
+		result.SwitchesData = guard.SwitchesData(stack.Healthy, next)
 		neededByPeer := !result.Blocked && (len(givers) > 0 || addsResources(stack.Healthy, next))
 		result.Postpones = !neededByPeer && !h.replacesStoppedService(next)
 	}

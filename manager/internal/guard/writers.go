@@ -72,3 +72,16 @@ func AbandonedWriters(before, after *swarm.Stack) []Writer {
 	}
 	return leaving
 }
+
+// SwitchesData reports whether a stack stops writing some data, and writes other data at the same path instead.
+func SwitchesData(before, after *swarm.Stack) bool {
+	left := make(map[string]bool)
+	for _, w := range AbandonedWriters(before, after) {
+		for _, m := range w.Spec.Mounts {
+			left[m.Target] = left[m.Target] || m.WrittenData(w.Stack) != ""
+		}
+	}
+	return slices.ContainsFunc(NewWriters(before, after), func(w Writer) bool {
+		return slices.ContainsFunc(w.Spec.Mounts, func(m swarm.Mount) bool { return left[m.Target] })
+	})
+}
