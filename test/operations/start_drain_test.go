@@ -63,7 +63,8 @@ func emptiesNodes(w *world, c *command) (problem string) {
 		nowhere := skipIf(len(active) == 0, "no node is active")
 		if left() {
 			w.applies("drain")
-		} else if w.applies("drain", nowhere, w.skipInOutage(), skipIf(w.lacksMember(k.group()), "another member of the quorum group is down")) &&
+		} else if w.applies("drain", nowhere, w.skipInOutage(), skipIf(w.lacksMember(k.group()) || w.sharesWithWaitingMember(k),
+			"another member of the quorum group is down")) &&
 			!w.eventually(left) {
 			w.fail("drain", "%s still runs on %s", k.replica(), k.node)
 		}
@@ -89,6 +90,16 @@ func (w *world) lacksMember(group string) bool {
 	return group != "" && slices.ContainsFunc(sortedKeys(w.groups), func(service string) bool {
 		name := w.currentName(service)
 		return w.groups[service] == group && w.countAcrossRename(w.running, name) < w.wanted(name)
+	})
+}
+
+// sharesWithWaitingMember reports whether a container mounts the volume of a member that may not stop yet.
+// They can only move together.
+func (w *world) sharesWithWaitingMember(k container) bool {
+	st := w.git.deployed()[k.stack()]
+	volume := sharedVolume(st, st.services[strings.TrimPrefix(k.service(), k.stack()+"/")])
+	return volume != "" && slices.ContainsFunc(w.of(k.stack()), func(member container) bool {
+		return member.node == k.node && member.volume == w.data.onDisk(k.stack()+"/"+volume) && w.lacksMember(member.group())
 	})
 }
 
