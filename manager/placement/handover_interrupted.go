@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -51,8 +52,8 @@ func (h *handovers) blockedState(peer swarm.StackRecord) string {
 // all. While that commit waits, as for a build, the receiver can already have withdrawn its request.
 func (h *handovers) revoked(dropped, wanted []claim) (claim, bool) {
 	own := h.stack.Record
-	hasLaterCommit := own.Problem != nil && own.Applied == nil && own.Problem.Kind != swarm.ProblemQuarantine
-	if own.Rollout.Handover.Peer == "" || !hasLaterCommit {
+	overridesGit := own.Applied != nil || changelog.HeadRolledBackManually(own) || !own.Removing && isRollback(own)
+	if own.Rollout.Handover.Peer == "" || own.Problem == nil || overridesGit {
 		return claim{}, false
 	}
 	if moved := except(h.wanted(own.Name, h.stack.Healthy), h.served(own)); len(moved) > 0 {
