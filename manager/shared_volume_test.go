@@ -21,7 +21,7 @@ func TestServicesOnDifferentNodesGainOneCopyOfAVolume(t *testing.T) {
 	push("node.id==n1", "")
 	s.healthy("shop")
 	push("node.id==n1", "files:/files")
-	s.untilStatusReports("app and worker would share the new volume shop/files")
+	s.untilStatusReports("app, worker would share the new volume shop/files")
 	push("", "files:/files")
 	s.healthy("shop")
 	if copies := s.config.Store.View().CopiesOf("shop/files"); len(copies) != 1 || copies[0].Node != "n2" {

@@ -54,8 +54,8 @@ func seedNode(view *store.View, stack reconciler.View, users []volumeUser, id sw
 			return node.ID, ""
 		}
 	}
-	return "", fmt.Sprintf("%s would share the new volume %s, but their data or constraints keep them on different nodes. "+
-		"Bring them to one node first, with `gitswarm volume move` or a constraint", strings.Join(names, " and "), view.VolumeName(id).Shown())
+	return "", fmt.Sprintf("services %s would share the new volume %s, but their data or constraints keep them on different nodes. "+
+		"Bring them to one node first, with `gitswarm volume move` or a constraint", strings.Join(names, ", "), view.VolumeName(id).Shown())
 }
 
 // usersOf returns a task's replica, and those of the same slot that must use the same copy of a volume.
