@@ -99,7 +99,7 @@ func (w *world) isUnchanged(stack string) bool {
 func (w *world) checkProgress() {
 	stuck := func(st api.Stack) bool {
 		begun := w.isLeaving(st) || st.Rollout != nil && st.Rollout.Phase == "progressing"
-		waits := w.awaitsCanary(st.Name) || st.Removing && w.gaveToCanary(st.Name)
+		waits := w.awaitsCanary(st.Name) || w.awaitsFrozenStack(st.Name) || st.Removing && w.gaveToCanary(st.Name)
 		return begun && st.Stopped == nil && st.Suspended == "" && !waits
 	}
 	moves := func() bool { return !slices.ContainsFunc(w.status.Stacks, stuck) }
@@ -127,6 +127,17 @@ func (o observation) awaitsCanary(stack string) bool {
 		_, rest, _ := strings.Cut(p.Text, " until stack ")
 		peer, _, waits := strings.Cut(rest, " is ready for the move")
 		return p.Subject == stack && waits && o.inCanary(peer)
+	})
+}
+
+// awaitsFrozenStack reports whether status explains that a move waits for a stack that the user has stopped or
+// suspended, and --wait ends with the same result.
+func (w *world) awaitsFrozenStack(stack string) bool {
+	return slices.ContainsFunc(w.status.Problems, func(p api.Problem) bool {
+		_, rest, _ := strings.Cut(p.Text, ", because stack ")
+		name, _, _ := strings.Cut(rest, " ")
+		frozen := w.stack(name).Stopped != nil || w.stack(name).Suspended != ""
+		return p.Subject == stack && frozen && w.quietly("status", stack, "--wait", "--timeout", "5s").exit == exitWaiting
 	})
 }
 
