@@ -302,6 +302,9 @@ func (c *candidate) planUntouched(tree *gitsync.Tree, current, pending bool) {
 	record := c.record
 	quarantined := record.Problem != nil && record.Problem.Kind == swarm.ProblemQuarantine
 	awaitsPlan := record.Problem != nil && pending
+	if waits := record.Problem != nil && record.Problem.Kind == swarm.ProblemWaiting; waits && sameInputs(tree, c.found, record) {
+		c.touch = touchNo // the push judges it again, but not as a part of its change
+	}
 	if blocked := quarantined || awaitsPlan; blocked && c.stack != nil && sameInputs(tree, c.found, record) {
 		c.touch, c.problem, c.approved = touchNo, new(*record.Problem), true
 		return
