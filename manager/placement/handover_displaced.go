@@ -69,6 +69,12 @@ func areGone(view *store.View, stack swarm.StackName, displaced []string) bool {
 func (h *handovers) stopsFirst(receiver swarm.StackRecord, next *swarm.Stack) (displaced []string, all bool) {
 	own := h.stack.Record
 	displaced = displacedBy(h.content(receiver.Accepted), h.stack.Healthy)
+	if own.Leaves() && len(displaced) == 0 && len(updatedWriters(h.view, own.Name, h.stack.Healthy)) > 0 {
+		displaced = displacedBy(h.content(receiver.Accepted), h.stack.Accepted) // by its unfinished rollout
+		if len(displaced) > 0 && !mayLeaveInPart(own) {
+			return nil, true
+		}
+	}
 	if len(displaced) == 0 || !mayLeaveInPart(own) || receiver.Held() {
 		irreversible := own.Leaves() && !own.Joint.MayReturn() && areGone(h.view, own.Name, displaced)
 		return nil, irreversible || h.goesFirst(receiver, next)
