@@ -33,6 +33,11 @@ func (r *renderer) guardedCluster(ctx context.Context, p *proposal, failed *erro
 	for _, record := range p.removed {
 		cluster.Removed = append(cluster.Removed, record.Name)
 	}
+	for _, c := range p.candidates {
+		if c.touch != touchNo && !c.stored {
+			cluster.Changed = append(cluster.Changed, c.found.Name)
+		}
+	}
 	for _, kept := range p.keptStacks {
 		cluster.Removed = append(cluster.Removed, kept.record.Name)
 	}

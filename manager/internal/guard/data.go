@@ -14,8 +14,8 @@ const revert = "revert the change to keep using the data"
 
 // CheckData returns the ways in which a change would separate services from their data.
 func (k Cluster) CheckData(c Change) []Question {
-	return slices.Concat(k.hiddenData(c), k.strandedDirectories(c), k.displacedData(c), k.droppedTakeovers(c),
-		k.forgottenDirectories(c), k.undeclaredRenames(c))
+	return slices.Concat(k.hiddenData(c), k.strandedDirectories(c), k.displacedData(c), k.emptyNamesakes(c),
+		k.droppedTakeovers(c), k.forgottenDirectories(c), k.undeclaredRenames(c))
 }
 
 func (k Cluster) hiddenData(c Change) (found []Question) {
@@ -111,6 +111,31 @@ func (k Cluster) displacedData(c Change) (found []Question) {
 				found = append(found, Question{c.risk(swarm.RiskDisplacedData, service, data,
 					"%s would start without the data of %s in %s, which %s takes over",
 					service, former.Service.Name, k.shown(swarm.VolumeID(data)), heir.ID()), revert})
+			}
+		}
+	}
+	return found
+}
+
+// emptyNamesakes finds the services that move to another stack without their data, which a different service
+// takes over. No data is left unused, so it would otherwise look like a rename.
+func (k Cluster) emptyNamesakes(c Change) (found []Question) {
+	for _, former := range WritersOf(c.Before) {
+		if _, stays := c.Next.Service(former.Service.Name); stays {
+			continue
+		}
+		for _, mount := range former.Spec.Mounts {
+			data := mount.WrittenData(c.Stack)
+			if data == "" || !former.MayKeepDataAt(mount.Target) || !Writes(c.Next, data) && !k.continues(c, mount) {
+				continue
+			}
+			for _, w := range k.Future().arriving {
+				moved := w.Service.Name == former.Service.Name && slices.Contains(k.Changed, w.Stack)
+				if moved && w.MayKeepDataAt(mount.Target) && len(w.Shared(former.Writer)) == 0 {
+					found = append(found, Question{c.risk(swarm.RiskDisplacedData, former.Service.Name, data,
+						"%s would start without the data of %s in %s, which another service takes over",
+						w.ID(), former.Service.Name, k.shown(swarm.VolumeID(data))), revert})
+				}
 			}
 		}
 	}

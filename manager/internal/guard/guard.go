@@ -24,6 +24,7 @@ type Cluster struct {
 	Future    func() Future
 	HoldsData func(swarm.VolumeID) string // names a node on which the volume is not empty, or returns ""
 	Removed   []swarm.StackName           // by the same change
+	Changed   []swarm.StackName           // by the same change
 }
 
 // Change is what a change does to one stack. Only Next is never nil.

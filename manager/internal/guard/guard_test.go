@@ -62,6 +62,7 @@ func TestStatesOfTheGuard(t *testing.T) {
 		{"rollback replaces a service", "db:pg>sql:old", "", rollback, "shop hidden-data shop/pg"},
 		{"volume handed over", "db:pg>-", "->db:shop/pg", Change{}, ""},
 		{"unclear successor", "db:pg>sql:new", "->other:shop/pg", Change{}, "shop displaced-data shop/pg"},
+		{"moved without its volume", "db:pg>sql:pg", "->db:new", Change{}, "shop displaced-data shop/pg"},
 		{"host directory handed over", "db:/srv/a>-", "->db:/srv/a", Change{}, "blog other-node /srv/a"},
 		{"new host directory", "", "->db:/srv/a", Change{}, ""},
 		{"host directory returns", "", "->db:/srv/a", rollback, "blog other-node /srv/a"},
@@ -86,7 +87,7 @@ func TestStatesOfTheGuard(t *testing.T) {
 			c.Stack, c.Before, c.Next, c.New = name, stack(name, before), stack(name, after), before == ""
 			c.Healthy, c.Running = c.Before, c.Before
 			if future.Add(c.Before, c.Before, c.Next, c.Next); c.Next != nil {
-				changes = append(changes, c)
+				changes, cluster.Changed = append(changes, c), append(cluster.Changed, name)
 			} else if c.Before != nil {
 				cluster.Removed = append(cluster.Removed, name)
 			}
