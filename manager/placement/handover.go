@@ -56,7 +56,7 @@ func (h *handovers) content(of swarm.Rendered) *swarm.Stack {
 	switch {
 	case of.Content == h.stack.Record.Healthy.Content:
 		return h.stack.Healthy
-	case of.Content == h.stack.Record.Accepted.Content:
+	case of.Content == h.stack.Record.Accepted.Content && h.stack.Accepted != nil: // nil during a removal
 		return h.stack.Accepted
 	case h.placer.content == nil:
 		return nil

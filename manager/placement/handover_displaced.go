@@ -70,7 +70,7 @@ func (h *handovers) stopsFirst(receiver swarm.StackRecord, next *swarm.Stack) (d
 	own := h.stack.Record
 	displaced = displacedBy(h.content(receiver.Accepted), h.stack.Healthy)
 	if own.Leaves() && len(displaced) == 0 && len(updatedWriters(h.view, own.Name, h.stack.Healthy)) > 0 {
-		displaced = displacedBy(h.content(receiver.Accepted), h.stack.Accepted) // by its unfinished rollout
+		displaced = displacedBy(h.content(receiver.Accepted), h.content(own.Accepted)) // by its unfinished rollout
 		if len(displaced) > 0 && !mayLeaveInPart(own) {
 			return nil, true
 		}
