@@ -285,6 +285,12 @@ func (h *handovers) returns(m move) bool {
 	return isRollback(own) || slices.ContainsFunc(h.wanted(own.Name, h.stack.Healthy), m.to.same)
 }
 
+// wouldReturn reports whether the giver would take a claim back at once, because this stack's rollout has failed.
+func (h *handovers) wouldReturn(m move) bool {
+	giver, back := h.record(m.from.service.Stack()), move{m.to, m.from}
+	return rolloutFailed(h.stack.Record) && h.gives(back, h.stack.Healthy) && !h.gives(m, h.next(giver))
+}
+
 // runs reports whether a service has a replica that is at least in the given state, and is meant to stay.
 // A task on a lost node keeps its last reported state, which does not count.
 func (h *handovers) runs(id swarm.ServiceID, state swarm.TaskState) bool {

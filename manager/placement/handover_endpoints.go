@@ -130,7 +130,9 @@ func (h *handovers) take(c claim, served, dropped []claim, due func(move, bool) 
 	for _, m := range moves {
 		drops := slices.Contains(dropped, m.from)
 		if m.from.service.Stack() != c.service.Stack() {
-			drops = h.offered(m) || h.returns(m)
+			if drops = h.offered(m) || h.returns(m); drops && h.wouldReturn(m) {
+				return nil, false
+			}
 		}
 		if !due(m, drops) {
 			return nil, false
