@@ -64,7 +64,9 @@ func (s Snapshot) quorumRisks(r swarm.StackRecord, up func(swarm.NodeID) bool) (
 	for _, group := range (quorum.Stack{Record: r, Accepted: accepted, Healthy: healthy, Tasks: tasks}).Groups() {
 		// A member that has never served is being added, and is not yet part of the majority.
 		established := slices.DeleteFunc(slices.Clone(group.Members), func(member swarm.Replica) bool {
-			return isRolling(r) && !slices.ContainsFunc(tasks, func(t swarm.Task) bool { return t.Replica() == member && !t.Status.Healthy.IsZero() })
+			_, deployed := healthy.Service(member.Service.Name())
+			joins := isRolling(r) || r.Rollout.Phase == swarm.PhaseWaiting && !deployed
+			return joins && !slices.ContainsFunc(tasks, func(t swarm.Task) bool { return t.Replica() == member && !t.Status.Healthy.IsZero() })
 		})
 		missing := slices.DeleteFunc(group.Unavailable(tasks, up), func(member swarm.Replica) bool { return !slices.Contains(established, member) })
 		available, majority := len(established)-len(missing), len(established)/2+1
