@@ -3,6 +3,7 @@ package operations
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -85,11 +86,17 @@ func (c *command) warnsOfStop(service string) bool {
 	})
 }
 
-// lacksMember reports whether a quorum group has fewer containers than it should.
+// lacksMember reports whether a quorum group has fewer containers than it should. While a scale-down waits
+// for a missing member, the one that is to go fills the count.
 func (w *world) lacksMember(group string) bool {
 	return group != "" && slices.ContainsFunc(sortedKeys(w.groups), func(service string) bool {
 		name := w.currentName(service)
-		return w.groups[service] == group && w.countAcrossRename(w.running, name) < w.wanted(name)
+		members := w.wanted(name)
+		for _, k := range w.of(service) {
+			slot, _ := strconv.Atoi(k.slot)
+			members = max(members, slot)
+		}
+		return w.groups[service] == group && w.count(name) < members
 	})
 }
 
