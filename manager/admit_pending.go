@@ -70,6 +70,9 @@ func (r *renderer) supersededBy(ctx context.Context, p *proposal) (planSet, erro
 		if plan := pendingPlan(*record); record.Source == p.source.ID && p.stands(*record) {
 			plans[plan] = plans[plan] || altered[record.Name] || extendsFirst
 		}
+		if id := admissionOf(*record); needsNewApproval(*record) && !p.superseded[id] && p.changes(record.Problem.Hold.After) {
+			plans[id] = true
+		}
 	}
 	for plan, superseded := range plans {
 		if superseded {
@@ -82,6 +85,20 @@ func (r *renderer) supersededBy(ctx context.Context, p *proposal) (planSet, erro
 		}
 	}
 	return plans, nil
+}
+
+// needsNewApproval reports whether a held commit was approved to leave data behind, and the stack has since
+// returned to that data.
+func needsNewApproval(record swarm.StackRecord) bool {
+	return record.Held() && record.Applied == nil && record.Admission != nil && record.Admission.Revision == ""
+}
+
+// changes reports whether a proposal touches or removes a stack.
+func (p *proposal) changes(name swarm.StackName) bool {
+	return slices.ContainsFunc(p.removed, func(r swarm.StackRecord) bool { return r.Name == name && !p.stands(r) }) ||
+		slices.ContainsFunc(p.candidates, func(c *candidate) bool {
+			return c.touch == touchYes && c.proceeds() && (c.found.Name == name || c.former == name)
+		})
 }
 
 // alteredStacks returns the stacks whose verdict a judged proposal changes.

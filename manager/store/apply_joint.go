@@ -62,6 +62,9 @@ func (ch *change) returnGiver(record swarm.StackRecord, u JointUpdate) {
 	record.Accepted, record.Healthy, record.Removing = from, from, false
 	record.Joint.From, record.Joint.Waits = swarm.Rendered{}, true
 	record.Gate = &swarm.Gate{Revision: record.Head.Revision}
+	if a := record.Admission; a != nil && slices.ContainsFunc(a.Risks, leavesData) {
+		record.Admission = &swarm.Admission{} // its approval does not cover what the stack writes from now on
+	}
 	if record.Problem == nil {
 		record.Problem = new(*u.Return)
 		record.Problem.Since = ch.now
@@ -81,6 +84,10 @@ func (ch *change) returnGiver(record swarm.StackRecord, u JointUpdate) {
 		}
 		ch.renameVolume(volume.ID, volume.Name)
 	}
+}
+
+func leavesData(r swarm.Risk) bool {
+	return r.Code == swarm.RiskHiddenData || r.Code == swarm.RiskAbandonedData
 }
 
 // join applies to a stack's Joint what an update says about its Head.
