@@ -280,3 +280,26 @@ func TestDatabaseReturnsIfTheRollbackOfItsReceiverNeedsIt(t *testing.T) {
 	s.databaseRunsIn("shop", "shop")
 	s.until("the client has recovered", func(v *store.View) bool { return backendOf(v, "data/app").ID != "" })
 }
+
+func TestAStackThatReturnedToItsDataAsksBeforeItLeavesItAgain(t *testing.T) {
+	t.Parallel()
+	for name, resume := range map[string]func(*site){
+		"fix":   func(s *site) { s.pushAndSync(map[string]string{"next/compose.yaml": withDatabase("{}")}) },
+		"retry": func(s *site) { must(s.T, s.manager.Retry(s.Context(), "next", "ana")) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := siteBeforeMove(t, withDatabase("{}"))
+			s.withAgentPaused(func() {
+				s.observe = nil // the databases have a volume each
+				s.pushAndApprove(map[string]string{"shop/compose.yaml": "", "next/compose.yaml": withDatabaseKeys("{}", "command: [a], ")})
+				s.until("shop is being removed", func(*store.View) bool { return s.record("shop").Removing })
+				s.crashes("next/db")
+			})
+			s.changesEnd(changelog.RolledBack)
+			s.withAgentPaused(func() { s.crashing = "" })
+			resume(s)
+			s.approve(s.asks("shop", "shop/pg"))
+			s.moveIsOver()
+		})
+	}
+}

@@ -106,3 +106,16 @@ func TestVolumeMovesSeparateAllMembers(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestAGroupThatWaitsToBeDeployedHasNoQuorumToLose(t *testing.T) {
+	s := placedOn("a1 b1 c1", "a1 b1 c1", withData("etcd", "data", 3, "etcd"))
+	accepted, _ := s.Content("v1")
+	s.Content = func(digest swarm.Digest) (*swarm.Stack, bool) {
+		return map[swarm.Digest]*swarm.Stack{"v0": {Name: "shop"}, "v1": accepted}[digest], true
+	}
+	record := s.Stacks[0]
+	record.Healthy.Content, record.Rollout.Phase, s.Tasks = "v0", swarm.PhaseWaiting, nil
+	if risks := s.quorumRisks(record, func(swarm.NodeID) bool { return true }); len(risks) > 0 {
+		t.Errorf("got %+v", risks)
+	}
+}
