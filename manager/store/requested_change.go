@@ -60,7 +60,24 @@ func commitChange(before *View, a AcceptStacks, request changelog.Request) chang
 	if !isNew && len(c.Parts) == 0 {
 		return changelog.Change{}
 	}
+	if isNew {
+		c.Parts = append(c.Parts, reinstatedParts(before, c)...)
+	}
 	return c
+}
+
+// reinstatedParts covers the superseded parts of a commit that a branch returns to, where the later commit has
+// left the stack's files as they were. Those stacks get no update, but their state is now this commit's result.
+func reinstatedParts(before *View, c changelog.Change) (parts []*changelog.Part) {
+	earlier, _ := before.CommitResult(c.Source, c.Revision.Commit())
+	for _, old := range earlier.Parts {
+		updated := func(p *changelog.Part) bool { return p.Stack == old.Stack }
+		if old.State.Outcome == changelog.Superseded && !slices.ContainsFunc(c.Parts, updated) {
+			record, _ := before.Stack(old.Stack)
+			parts = append(parts, &changelog.Part{Stack: old.Stack, To: record.Head, Removes: old.Removes})
+		}
+	}
+	return parts
 }
 
 // manualChange covers the stacks that are applied, previewed or removed without a commit to their source.
