@@ -221,7 +221,7 @@ func (ch *change) approve(plan string) error {
 			ch.accept(&record, record.Head)
 		case ch.hold(&record, record.Head):
 		default:
-			record.Problem, record.Removing = nil, true
+			beginRemoval(&record)
 		}
 		matched = true
 		ch.record(record)

@@ -83,7 +83,8 @@ func (ch *change) acceptStack(source swarm.SourceID, s AcceptStack, automaticDri
 		ch.refuse(&record, s)
 	case s.Removed && ch.hold(&record, s.Head):
 	case s.Removed:
-		record.Head, record.Problem, record.Removing = s.Head, nil, true
+		record.Head = s.Head
+		beginRemoval(&record)
 		if record.Preview != nil { // it has had its time, whatever somebody wanted of it
 			record.Suspended = ""
 		}
@@ -231,4 +232,12 @@ func without[V any](m map[string]V, names []string) map[string]V {
 		return nil
 	}
 	return next
+}
+
+// beginRemoval marks a stack for removal. The result of its last rollout's handover is not that of the removal.
+func beginRemoval(record *swarm.StackRecord) {
+	if !record.Removing {
+		record.Rollout.Handover.Failed, record.Rollout.Handover.Blocked = false, false
+	}
+	record.Problem, record.Removing = nil, true
 }
