@@ -146,6 +146,9 @@ func (s *comparison) stranded(st *replica, t, keeper *task) bool {
 		}
 	}
 	unplaced := keeper.Node == "" && keeper.Status.Message != ""
+	if sv := st.service; sv.back && sv.want != nil && claims(sv.want) { // the task's own revision has failed
+		return unplaced
+	}
 	return unplaced && def != nil && (claims(def) || def.WaitsFor(s.node(t.Node), s.view.Accepted))
 }
 
