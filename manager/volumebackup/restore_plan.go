@@ -176,8 +176,7 @@ func (t *term) restoreTarget(ctx context.Context, view *store.View, volume swarm
 	if unconfigured == nil {
 		return s, nil
 	}
-	name := view.VolumeOwner(volume)
-	users, err := t.mountingServices(ctx, view, name, volume)
+	name, users, err := t.mountingStack(ctx, view, volume)
 	at := slices.IndexFunc(users, func(s swarm.Service) bool { return len(users) == 1 || s.Name == backup.Service.Name() })
 	switch {
 	case err != nil:
@@ -193,6 +192,24 @@ func (t *term) restoreTarget(ctx context.Context, view *store.View, volume swarm
 		source.policy = dbdump.Resolve(*own)
 	}
 	return target{volume: volume, service: swarm.NewServiceID(name, users[at].Name), policy: source.policy, mounted: true, spec: users[at]}, nil
+}
+
+// mountingStack returns the owner of a volume, and its services that mount it. If there are none, it returns
+// a stack that writes the volume as an external one, as after the move of a database.
+func (t *term) mountingStack(ctx context.Context, view *store.View, volume swarm.VolumeID) (swarm.StackName, []swarm.Service, error) {
+	owner := view.VolumeOwner(volume)
+	if users, err := t.mountingServices(ctx, view, owner, volume); len(users) > 0 || err != nil {
+		return owner, users, err
+	}
+	for record := range view.EachStack() {
+		users, err := t.mountingServices(ctx, view, record.Name, volume)
+		writes := func(m swarm.Mount) bool { return m.WrittenData(record.Name) == string(volume) }
+		users = slices.DeleteFunc(users, func(s swarm.Service) bool { return !slices.ContainsFunc(s.Task.Mounts, writes) })
+		if record.Preview == nil && (len(users) > 0 || err != nil) {
+			return record.Name, users, err
+		}
+	}
+	return owner, nil, nil
 }
 
 // mountingServices returns the services of a stack that mount a volume.
