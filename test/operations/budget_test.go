@@ -70,7 +70,10 @@ func (w *world) checkBudget() {
 	for _, stop := range w.cluster.stops() {
 		unplanned := w.label == "restart-daemon" || !slices.Contains(w.nodes, stop.node)
 		replaced := slices.ContainsFunc(stop.others, func(k container) bool { return k.replica() == stop.replica() })
+		st := w.stack(stop.stack())
+		vacated := st.Running == "" && st.Sync == "failed" && len(w.of(st.Name)) == 0
 		if !w.applies("budget", skipIf(unplanned, "the daemon restarted or the node was removed"),
+			skipIf(vacated, "a failed first deployment has stopped as a whole for its giver"),
 			skipIf(replaced, "the member's replacement already serves"),
 			skipIf(size(stop.service(), stop.group()) == 0, "the service joins or leaves its group")) {
 			continue

@@ -99,7 +99,7 @@ func (w *world) isUnchanged(stack string) bool {
 func (w *world) checkProgress() {
 	stuck := func(st api.Stack) bool {
 		begun := w.isLeaving(st) || st.Rollout != nil && st.Rollout.Phase == "progressing"
-		waits := w.awaitsCanary(st.Name) || w.awaitsFrozenStack(st.Name) || st.Removing && w.gaveToCanary(st.Name)
+		waits := w.awaitsCanary(st.Name) || w.awaitsBlockedStack(st.Name) || st.Removing && w.gaveToCanary(st.Name)
 		return begun && st.Stopped == nil && st.Suspended == "" && !waits
 	}
 	moves := func() bool { return !slices.ContainsFunc(w.status.Stacks, stuck) }
@@ -130,14 +130,15 @@ func (o observation) awaitsCanary(stack string) bool {
 	})
 }
 
-// awaitsFrozenStack reports whether status explains that a move waits for a stack that the user has stopped or
-// suspended, and --wait ends with the same result.
-func (w *world) awaitsFrozenStack(stack string) bool {
+// awaitsBlockedStack reports whether status explains that a move waits for a stack that the user has stopped,
+// suspended or yet to approve, and --wait ends with the same result.
+func (w *world) awaitsBlockedStack(stack string) bool {
 	return slices.ContainsFunc(w.status.Problems, func(p api.Problem) bool {
 		_, rest, _ := strings.Cut(p.Text, ", because stack ")
 		name, _, _ := strings.Cut(rest, " ")
-		frozen := w.stack(name).Stopped != nil || w.stack(name).Suspended != ""
-		return p.Subject == stack && frozen && w.quietly("status", stack, "--wait", "--timeout", "5s").exit == exitWaiting
+		peer := w.stack(name)
+		blocked := peer.Stopped != nil || peer.Suspended != "" || planOf(peer) != ""
+		return p.Subject == stack && blocked && w.quietly("status", stack, "--wait", "--timeout", "5s").exit == exitWaiting
 	})
 }
 
