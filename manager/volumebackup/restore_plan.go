@@ -204,7 +204,10 @@ func (t *term) mountingStack(ctx context.Context, view *store.View, volume swarm
 	for record := range view.EachStack() {
 		users, err := t.mountingServices(ctx, view, record.Name, volume)
 		writes := func(m swarm.Mount) bool { return m.WrittenData(record.Name) == string(volume) }
-		users = slices.DeleteFunc(users, func(s swarm.Service) bool { return !slices.ContainsFunc(s.Task.Mounts, writes) })
+		users = slices.DeleteFunc(users, func(s swarm.Service) bool {
+			replicated := s.Quorum != "" || s.Replicas > 1 // slots and budgets are known only for the owner
+			return replicated || !slices.ContainsFunc(s.Task.Mounts, writes)
+		})
 		if record.Preview == nil && (len(users) > 0 || err != nil) {
 			return record.Name, users, err
 		}
