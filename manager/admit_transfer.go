@@ -82,7 +82,8 @@ func (r *renderer) claimVolumes(ctx context.Context, p *proposal, c *candidate, 
 		if other, twice := claimed[id]; twice {
 			problem = fmt.Sprintf("volumes %s and %s would have the same data, because one was renamed to the other; remove one of them, or give the new volume another name", other, volume.Name)
 		}
-		if problem == "" && names.Owner(id) != c.found.Name {
+		stillMounts := p.rerenders && ownership.Owns(c.before, id)
+		if problem == "" && names.Owner(id) != c.found.Name && !stillMounts {
 			var err error
 			if problem, err = r.stillOwned(ctx, p, c, names, id, name); err != nil {
 				return before, err

@@ -126,7 +126,7 @@ func (a *accepter) deployVariables(ctx context.Context, view *store.View, source
 		return false, err
 	}
 	c.origin.Source = source.ID
-	p := &proposal{view: view, candidates: []*candidate{c}}
+	p := &proposal{view: view, candidates: []*candidate{c}, rerenders: true}
 	repository, err := a.baseRules(source)
 	if err == nil {
 		p.rules, err = a.customRules(view, repository)
