@@ -44,7 +44,7 @@ SLOW := ./cmd/gitswarm ./daemon ./gitsync ./gitsync/compose ./internal/migrate/c
 # One test for each core promise: rollback, zero downtime, failover, HTTPS, volumes and secrets.
 CORE_E2E := StackGoesBackAsAWhole|StartFirstNeverHasFewer|AnotherManagerLeads|TasksOfADeadWorker|FirstRouteServesHTTPS|VolumesKeepTheirData|SecretReachesOnly
 # Slow tests whose subject other tests in CI also cover. test/arch checks that each guarantee keeps one.
-NIGHTLY_E2E := SoakNoElection|SoakKilledManagers|PreviewsLeaveNothing|BadClientsDoNot|RealFilesRun|RealApplicationLoses|PopularAppLayouts|ObservabilityExample|ClockExample|GRPCInterop|CrashesAreReported|UpgradeReplacesEveryDaemon|DisasterRecoveryCommands|InstallationCommandsWork|KeyValueStoreOnACluster|GuestbookExample|WebsiteExample|DaemonOfAnotherBuild|VolumeMoveKeepsEveryRow|MountThatIsTooLargeToUpload|RolloutsEndAsTheyWouldHave|LiveDatabaseBackupRestores
+NIGHTLY_E2E := SoakNoElection|SoakKilledManagers|PreviewsLeaveNothing|BadClientsDoNot|RealFilesRun|RealApplicationLoses|PopularAppLayouts|ObservabilityExample|ClockExample|GRPCInterop|CrashesAreReported|UpgradeReplacesEveryDaemon|DisasterRecoveryCommands|InstallationCommandsWork|KeyValueStoreOnACluster|GuestbookExample|WebsiteExample|DaemonOfAnotherBuild|VolumeMoveKeepsEveryRow|MountThatIsTooLargeToUpload|RolloutsEndAsTheyWouldHave|LiveDatabaseBackupRestores|HTTPPortStaysWithCurrentOwner|RouterUsesPortOfEachRevision|OneManagersStateIsEnough
 # The packages in which goroutines share the most state.
 CONCURRENT := ./internal/util/h2 ./internal/supervisor ./internal/wire
 TAGS := browser,builds,clustered,data,docker,h2spec,packages,upgrades,vm,workflows
