@@ -25,7 +25,11 @@ func (ch *change) requestedChange(before *View, c Command) changelog.Change {
 	case c.Operate != nil:
 		return ch.operatorChange(*c.Operate, *c.Change)
 	case c.AcceptStacks != nil && c.AcceptStacks.Source != "":
-		return commitChange(before, *c.AcceptStacks, *c.Change)
+		commit := commitChange(before, *c.AcceptStacks, *c.Change)
+		for _, part := range commit.Parts { // the command has not touched the stacks of reinstated parts
+			ch.marks.stack(part.Stack)
+		}
+		return commit
 	case c.AcceptStacks != nil:
 		return manualChange(before, *c.AcceptStacks, c.By)
 	}
