@@ -24,7 +24,7 @@ func (r *renderer) joinStacks(ctx context.Context, view *store.View, p *proposal
 		return nil
 	}
 	offered := sync.OnceValues(func() (map[string][]swarm.Revision, error) { return r.offeredData(ctx, view, source) })
-	taken := p.takenItems()
+	taken, unfinished := p.takenItems(), p.unfinishedCommits()
 	var parts, givers []*swarm.Joint
 	for i := range accept.Stacks {
 		s := &accept.Stacks[i]
@@ -43,6 +43,9 @@ func (r *renderer) joinStacks(ctx context.Context, view *store.View, p *proposal
 			Commits: record.Joint.Commits,
 			Waits:   gives || takesVolume(view, *s) || refused && record.Joint.Waits,
 			Passive: s.Removed && !abandonsMove(record, *s) || s.Problem != nil && s.Problem.InUse,
+		}
+		if record.Name == "" { // it may be a receiver under a new name, which its givers must still wait for
+			addCommits(&s.Joint, unfinished...)
 		}
 		if gives {
 			s.Joint.Nodes = directoryNodes(view, guard.AbandonedWriters(before, next))
@@ -96,6 +99,16 @@ func waitsBehindApply(record swarm.StackRecord, problem *swarm.Problem) bool {
 func isGiver(record swarm.StackRecord, before, next *swarm.Stack, taken map[joint.Item]bool) bool {
 	runs := record.Healthy.Content != "" && !record.IsStopped() && !record.Removing
 	return runs && joint.MayStopFirst(joint.Given(before, next), taken)
+}
+
+// unfinishedCommits returns the joint changes of the stacks that a proposal removes before they were ever healthy.
+func (p *proposal) unfinishedCommits() (commits []swarm.Revision) {
+	for _, record := range p.removed {
+		if record.Healthy.Content == "" {
+			commits = append(commits, record.Joint.Commits...)
+		}
+	}
+	return commits
 }
 
 // takenItems returns what the stacks of a proposal gain.
