@@ -151,9 +151,28 @@ func (r *round) worst(scopes []scope) (worst laggard) {
 	return worst
 }
 
-// awaited returns what a held part waits for. An expedited one waits only for its receivers.
+// awaitedScopes returns the scopes that must be prepared before a held part is released. An expedited one waits
+// only for its receivers. A receiver that is held too adds its own scopes, which may be those of an earlier commit.
+func (r *round) awaitedScopes(giver *Part) (scopes []scope) {
+	seen := map[*Part]bool{giver: true}
+	for queue := []*Part{giver}; len(queue) > 0; queue = queue[1:] {
+		p := queue[0]
+		given := p.scopes(p.Gives...)
+		scopes = append(append(scopes, given...), p.scopes(Item{Unknown: p.expedited()})...)
+		for _, s := range given {
+			for _, receiver := range r.members[s] {
+				if !seen[receiver] && receiver.Held() && receiver.Joint.Waits {
+					seen[receiver], queue = true, append(queue, receiver)
+				}
+			}
+		}
+	}
+	return scopes
+}
+
+// awaited returns what a held part waits for.
 func (r *round) awaited(p *Part) laggard {
-	scopes := append(p.scopes(p.Gives...), p.scopes(Item{Unknown: p.expedited()})...)
+	scopes := r.awaitedScopes(p)
 	worst := r.worst(scopes)
 	for _, s := range scopes {
 		if worst.readiness <= Prepared {
