@@ -126,7 +126,10 @@ func (a *advancer) addObstacles(ctx context.Context, view *store.View, stack *re
 		return err
 	}
 	stack.Obstacles, stack.Barred = append(reasons, stack.Obstacles...), len(reasons) > 0
-	if record.Problem == nil || record.Problem.Kind != swarm.ProblemPolicy || revisions.Base(record).Content != record.Accepted.Content {
+	// A source judges only its newest commit again when a grant changes.
+	judgedBySource := record.Problem == nil && record.Rollout.Phase != swarm.PhaseWaiting
+	returns := record.Accepted.Content == record.Healthy.Content
+	if judgedBySource || returns || revisions.Base(record).Content != record.Accepted.Content {
 		return nil
 	}
 	c := &candidate{record: record, head: record.Accepted, stack: stack.Accepted, accepted: stack.Accepted, healthy: stack.Healthy, changes: true}
