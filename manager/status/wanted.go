@@ -65,6 +65,8 @@ func (w wanted) slots(lines map[swarm.Replica][]swarm.Task) []swarm.Replica {
 		switch newest := line[len(line)-1]; {
 		case slices.ContainsFunc(line, func(t swarm.Task) bool { return serves(t) }):
 			return 0
+		case w.Quorum != "" && newest.Desired <= swarm.DesiredRun && newest.Status.State.Live():
+			return 0 // a member that is scaled away does not stand in for a lower slot
 		case newest.Desired <= swarm.DesiredRun:
 			return 1
 		}
