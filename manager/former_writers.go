@@ -20,7 +20,7 @@ func (s *clusterState) formerWriters(ctx context.Context, view *store.View, stac
 	if stack.Record.Accepted.Content == stack.Record.Healthy.Content {
 		return nil, nil
 	}
-	added := guard.NewWriters(stack.Healthy, stack.Accepted)
+	added := guard.NewWriters(withoutUnstarted(stack.Healthy, stack.Tasks), stack.Accepted)
 	if len(added) == 0 {
 		return nil, nil
 	}
@@ -67,6 +67,24 @@ func (s *clusterState) formerWriters(ctx context.Context, view *store.View, stac
 	return slices.Compact(reasons), nil
 }
 
+// withoutUnstarted leaves out the services of a revision whose only tasks still wait to start. A removed stack
+// that returns to git has such writers if another stack took their data in between.
+func withoutUnstarted(revision *swarm.Stack, tasks []swarm.Task) *swarm.Stack {
+	if revision == nil {
+		return nil
+	}
+	started := make(map[string]bool)
+	for _, t := range tasks {
+		started[t.Service.Name()] = started[t.Service.Name()] || !t.Status.Started.IsZero()
+	}
+	rest := *revision
+	rest.Services = slices.DeleteFunc(slices.Clone(rest.Services), func(service swarm.Service) bool {
+		hasStarted, hasTasks := started[service.Name]
+		return hasTasks && !hasStarted
+	})
+	return &rest
+}
+
 func awaitsRemoval(view *store.View, w, former guard.Writer, mount swarm.Mount) string {
 	return fmt.Sprintf("%s takes over %s from %s, which has not been removed yet. Run `gitswarm status %s` for details",
 		w.Service.Name, view.VolumeName(swarm.VolumeID(mount.WrittenData(w.Stack))).Shown(), former.ID(), former.Stack)
@@ -79,7 +97,7 @@ func (s *clusterState) stayingRivals(ctx context.Context, view *store.View, reco
 	for _, rival := range guard.WritersOf(healthy) {
 		for _, w := range added {
 			mount, same := w.Conflict(rival.Writer, w.Service.DataPaths())
-			if same && mount.Kind == swarm.MountVolume && !isRetired(view, record, healthy, rival.Service) {
+			if same && mount.Kind == swarm.MountVolume && !s.isRetired(ctx, view, record, healthy, rival.Service) {
 				reasons = append(reasons, awaitsRemoval(view, w, rival, mount))
 			}
 		}
@@ -116,7 +134,7 @@ func (s *clusterState) possibleWriters(ctx context.Context, view *store.View, re
 	}
 	writers := &swarm.Stack{Name: record.Name}
 	for _, w := range guard.WritersOf(healthy) {
-		if !isRetired(view, record, healthy, w.Service) {
+		if !s.isRetired(ctx, view, record, healthy, w.Service) {
 			writers.Services = append(writers.Services, *w.Service)
 		}
 	}

@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"context"
 	"maps"
 	"slices"
 
@@ -12,14 +13,14 @@ import (
 )
 
 // A stopped stack cannot roll out the commit that gives one of its volumes away, so its healthy revision
-// keeps the writer. The new owner does not wait for that writer. In return, the writer never starts
-// again, even if the stack is started while it is suspended, or is rolled back automatically.
+// keeps the writer. The new owner does not wait for that writer. In return, the writer starts again
+// only if the takeover fails, even if the stack is started while it is suspended, or is rolled back automatically.
 
 // isRetired reports whether a service of a stack's healthy revision has not run since `gitswarm stop`,
 // and mounts a volume that another stack has taken over.
-func isRetired(view *store.View, record swarm.StackRecord, healthy *swarm.Stack, service *swarm.Service) bool {
+func (s *clusterState) isRetired(ctx context.Context, view *store.View, record swarm.StackRecord, healthy *swarm.Stack, service *swarm.Service) bool {
 	handedOver := func(id swarm.VolumeID) bool {
-		return ownership.Owns(healthy, id) && view.VolumeOwner(id) != record.Name
+		return ownership.Owns(healthy, id) && view.VolumeOwner(id) != record.Name && !s.takeoverFailed(ctx, view, id)
 	}
 	if record.Stop.At.IsZero() || service.Mode.PerNode() || !slices.ContainsFunc(ownership.Mounted(record.Name, service.Task), handedOver) {
 		return false
@@ -29,18 +30,30 @@ func isRetired(view *store.View, record swarm.StackRecord, healthy *swarm.Stack,
 	})
 }
 
+// takeoverFailed reports whether a volume's owner has rolled back the revision that took it over. If that
+// cannot be read, the owner is assumed to write the volume.
+func (s *clusterState) takeoverFailed(ctx context.Context, view *store.View, id swarm.VolumeID) bool {
+	owner, _ := view.Stack(view.VolumeOwner(id))
+	if owner.Rollout.Phase != swarm.PhaseRolledBack || mayBegin(owner) {
+		return false
+	}
+	accepted, errAccepted := s.content(ctx, owner.Accepted.Content)
+	healthy, errHealthy := s.content(ctx, owner.Healthy.Content)
+	return errAccepted == nil && errHealthy == nil && ownership.Owns(accepted, id) && !guard.Writes(healthy, string(id))
+}
+
 func isTaskOf(task swarm.Task, service *swarm.Service) bool {
 	return task.Service.Name() == service.Name && task.Spec == service.Spec
 }
 
 // withoutRetiredWriters returns a stack as the reconciler must see it: its retired writers have no
 // replicas, and no stopped tasks that a start would resume.
-func withoutRetiredWriters(view *store.View, stack reconciler.View) reconciler.View {
+func (s *clusterState) withoutRetiredWriters(ctx context.Context, view *store.View, stack reconciler.View) reconciler.View {
 	if stack.Record.Removing || stack.Record.Stop.At.IsZero() {
 		return stack
 	}
 	for _, w := range guard.WritersOf(stack.Healthy) {
-		if !isRetired(view, stack.Record, stack.Healthy, w.Service) {
+		if !s.isRetired(ctx, view, stack.Record, stack.Healthy, w.Service) {
 			continue
 		}
 		stack.Healthy, stack.Accepted = withoutReplicas(stack.Healthy, w), withoutReplicas(stack.Accepted, w)

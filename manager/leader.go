@@ -152,7 +152,7 @@ func (a *advancer) advance(ctx context.Context, view *store.View, name swarm.Sta
 	if err != nil || !found {
 		return time.Time{}, err
 	}
-	stack = withJoint(withoutRetiredWriters(view, stack))
+	stack = withJoint(a.withoutRetiredWriters(ctx, view, stack))
 	stack.Obstacles = a.placer.Obstacles(view, stack, nil)            // would it fit, were it begun now?
 	stack.Lent = stack.Record.Removing && a.networksInUse(view, name) // by other stacks
 	stack.Crowded = a.placer.NoRoomBeside(view, stack)                // what must stop first, whatever its order
