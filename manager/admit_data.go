@@ -30,6 +30,11 @@ func (r *renderer) guardedCluster(ctx context.Context, p *proposal, failed *erro
 		*failed = errors.Join(*failed, err)
 		return future
 	})}
+	cluster.Detached = sync.OnceValue(func() []guard.Writer {
+		writers, err := r.detachedWriters(ctx, p)
+		*failed = errors.Join(*failed, err)
+		return writers
+	})
 	for _, record := range p.removed {
 		cluster.Removed = append(cluster.Removed, record.Name)
 	}
@@ -42,6 +47,26 @@ func (r *renderer) guardedCluster(ctx context.Context, p *proposal, failed *erro
 		cluster.Removed = append(cluster.Removed, kept.record.Name)
 	}
 	return cluster
+}
+
+// detachedWriters returns guard.Cluster.Detached.
+func (r *renderer) detachedWriters(ctx context.Context, p *proposal) (writers []guard.Writer, _ error) {
+	if _, fromSource := p.view.Source(p.source.ID); !fromSource {
+		return nil, nil
+	}
+	for record := range p.view.EachStack() {
+		_, watched := p.view.Source(record.Source)
+		adopts := func(c *candidate) bool { return c.found.Name == record.Name || c.former == record.Name }
+		if watched || record.Source == "" || record.Preview != nil || record.Applied.Local() || slices.ContainsFunc(p.candidates, adopts) {
+			continue
+		}
+		stack, err := r.content(ctx, record.Healthy.Content)
+		if err != nil {
+			return nil, err
+		}
+		writers = append(writers, guard.WritersOf(stack)...)
+	}
+	return writers, nil
 }
 
 // guardedChange returns a candidate that proceeds as the guard sees it.

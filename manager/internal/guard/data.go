@@ -15,7 +15,7 @@ const revert = "revert the change to keep using the data"
 // CheckData returns the ways in which a change would separate services from their data.
 func (k Cluster) CheckData(c Change) []Question {
 	return slices.Concat(k.hiddenData(c), k.strandedDirectories(c), k.displacedData(c), k.emptyNamesakes(c),
-		k.droppedTakeovers(c), k.forgottenDirectories(c), k.undeclaredRenames(c))
+		k.droppedTakeovers(c), k.forgottenDirectories(c), k.undeclaredRenames(c), k.detachedNamesakes(c))
 }
 
 func (k Cluster) hiddenData(c Change) (found []Question) {
@@ -190,6 +190,32 @@ func (k Cluster) undeclaredRenames(c Change) (found []Question) {
 				volume.Name, was, k.shown(orphan), node)
 			found = append(found, Question{risk, fmt.Sprintf("if this is a rename, add `x-gitswarm: {was: %s}` "+
 				"to the Compose file to keep the data, or `name: %[1]s` to keep the name too", was)})
+		}
+	}
+	return found
+}
+
+// detachedNamesakes finds the databases of a new stack that start empty beside their namesakes in a stack
+// without a source. No commit removes that stack, so nothing else would show that it was renamed.
+func (k Cluster) detachedNamesakes(c Change) (found []Question) {
+	if !c.New || c.Former != "" || k.Detached == nil {
+		return nil
+	}
+	for _, w := range WritersOf(c.Next) {
+		for _, former := range k.Detached() {
+			for _, mount := range former.Spec.Mounts {
+				startsEmpty := func(m swarm.Mount) bool {
+					return m.Target == mount.Target && m.Kind == swarm.MountVolume && k.HoldsData(swarm.VolumeID(m.WrittenData(w.Stack))) == ""
+				}
+				id := swarm.VolumeID(mount.WrittenData(former.Stack))
+				namesake := former.Service.Name == w.Service.Name && former.MayKeepDataAt(mount.Target)
+				if !namesake || !slices.ContainsFunc(w.Spec.Mounts, startsEmpty) || k.HoldsData(id) == "" {
+					continue
+				}
+				risk := c.risk(swarm.RiskUndeclaredRename, w.Service.Name, string(id),
+					"%s would start empty, while %s, whose source was removed, has data in volume %s", w.Service.Name, former.ID(), k.shown(id))
+				found = append(found, Question{risk, fmt.Sprintf("if this is a rename, add `x-gitswarm: {was: %s}` to the Compose file", former.Stack)})
+			}
 		}
 	}
 	return found

@@ -23,6 +23,7 @@ type Cluster struct {
 	State
 	Future    func() Future
 	HoldsData func(swarm.VolumeID) string // names a node on which the volume is not empty, or returns ""
+	Detached  func() []Writer             // of the stacks whose source was removed, unless the change adopts them
 	Removed   []swarm.StackName           // by the same change
 	Changed   []swarm.StackName           // by the same change
 }
