@@ -57,7 +57,8 @@ func (r *renderer) detachedWriters(ctx context.Context, p *proposal) (writers []
 	for record := range p.view.EachStack() {
 		_, watched := p.view.Source(record.Source)
 		adopts := func(c *candidate) bool { return c.found.Name == record.Name || c.former == record.Name }
-		if watched || record.Source == "" || record.Preview != nil || record.Applied.Local() || slices.ContainsFunc(p.candidates, adopts) {
+		fromGit := record.Source != "" && record.Preview == nil && !record.Applied.Local()
+		if detached := fromGit && !watched; !detached || slices.ContainsFunc(p.candidates, adopts) {
 			continue
 		}
 		stack, err := r.content(ctx, record.Healthy.Content)
