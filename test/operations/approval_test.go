@@ -27,8 +27,9 @@ var (
 )
 
 // risksIn splits the reason for an approval. It leaves out advice, and what may change without
-// changing the risk: the node of a volume, and how many services exist.
+// changing the risk: the node of a volume, how many services exist, and why the question comes now.
 func risksIn(stack, reason string) (risks []risk) {
+	reason = strings.NewReplacer("a new risk arose while the change waited: ", "", ", which owns volumes", "").Replace(reason)
 	for text := range strings.SplitSeq(reason, "; ") {
 		if !planID.MatchString(text) {
 			risks = append(risks, risk{stack, circumstance.ReplaceAllString(text, "…")})
@@ -97,14 +98,14 @@ func (w *world) noteRequestsOf(c *command) {
 // noteConfirmation records what the user agreed to by approving a plan or by passing --yes.
 func (w *world) noteConfirmation(c *command) {
 	if (c.has("--yes") || c.has("--force")) && c.exit == 0 {
-		w.data.confirm(c.text())
+		w.confirm(c.text())
 	}
 	id := planID.FindString(strings.Join(c.operands, " "))
 	r := w.reviews[id]
 	if r != nil && c.exit != 1 && !c.wasRefused() {
 		delete(w.reviews, id)
 		w.checkConsent(id, r)
-		w.data.confirm(r.latest.message)
+		w.confirm(r.latest.message)
 		w.allowWriters(r.latest.risks)
 	}
 }

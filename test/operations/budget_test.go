@@ -3,6 +3,7 @@ package operations
 import (
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -65,7 +66,13 @@ func (w *world) checkBudget() {
 		if before[service] != group || w.groups[service] != group || !w.git.services()[name].has("quorum") {
 			return 0
 		}
-		return min(w.before.wanted(service), w.wanted(service))
+		size := min(w.before.wanted(service), w.wanted(service))
+		rollout := w.stack(stackOf(service)).Rollout
+		undone := rollout != nil && (rollout.Phase == "rolled-back" || rollout.Phase == "rolling-back")
+		if inGit, err := strconv.Atoi(w.git.services()[name]["replicas"]); err == nil && undone && !w.isUnchanged(stackOf(service)) {
+			return min(size, inGit) // status no longer shows the size that the failed commit gave the group
+		}
+		return size
 	}
 	for _, stop := range w.cluster.stops() {
 		unplanned := w.label == "restart-daemon" || !slices.Contains(w.nodes, stop.node)

@@ -131,13 +131,14 @@ func (o observation) awaitsCanary(stack string) bool {
 }
 
 // awaitsBlockedStack reports whether status explains that a move waits for a stack that the user has stopped,
-// suspended or yet to approve, and --wait ends with the same result.
+// suspended, held or yet to approve, and --wait ends with the same result.
 func (w *world) awaitsBlockedStack(stack string) bool {
 	return slices.ContainsFunc(w.status.Problems, func(p api.Problem) bool {
 		_, rest, _ := strings.Cut(p.Text, ", because stack ")
 		name, _, _ := strings.Cut(rest, " ")
 		peer := w.stack(name)
-		blocked := peer.Stopped != nil || peer.Suspended != "" || planOf(peer) != ""
+		held := w.git.closed && problemKind(peer) == "held" || problemKind(peer) == "applied"
+		blocked := peer.Stopped != nil || peer.Suspended != "" || planOf(peer) != "" || held
 		return p.Subject == stack && blocked && w.quietly("status", stack, "--wait", "--timeout", "5s").exit == exitWaiting
 	})
 }
@@ -162,6 +163,8 @@ func (w *world) checkHeld() {
 		if w.git.closed && w.previous.closed && !strings.HasSuffix(st.Name, stagingSuffix) && changed("window") {
 			w.fail("window", "%s changed outside its deployment window", st.Name)
 		}
+		// A commit that opens the window releases the earlier commits of the stacks that it leaves alone.
+		released := w.previous.closed && !w.git.closed && w.inputs(w.previous, st.Name) == w.inputs(w.git, st.Name)
 		for _, other := range w.status.Stacks {
 			_, stays := w.git.deployed()[other.Name]
 			asks := problemKind(other) == "approval" && problemKind(w.before.stack(other.Name)) == "" && len(w.of(other.Name)) > 0
@@ -169,7 +172,8 @@ func (w *world) checkHeld() {
 				_, inGit := w.git.deployed()[st.Name]
 				return !inGit && problemKind(st) == "approval" && st.Problem.Plan == other.Problem.Plan
 			}
-			if stays && asks && !slices.ContainsFunc(w.status.Stacks, removal) && other.Source == st.Source && changed("approval") {
+			holdsCommit := stays && asks && !slices.ContainsFunc(w.status.Stacks, removal)
+			if holdsCommit && other.Source == st.Source && !released && changed("approval") {
 				w.fail("approval", "%s changed although the commit waits for approval because of %s", st.Name, other.Name)
 			}
 		}
@@ -263,7 +267,10 @@ func (w *world) checkSecrecy(args []string, output string) {
 
 // checkStillRunning verifies that a step cost no service its containers.
 func (w *world) checkStillRunning() {
-	missing := func(c container) bool { return w.before.atRest(c.stack()) && len(w.of(c.service())) == 0 }
+	missing := func(c container) bool {
+		removed := w.label == "commit" && w.previous.services()[c.service()] != nil && w.git.services()[c.service()] == nil
+		return w.before.atRest(c.stack()) && len(w.of(c.service())) == 0 && !removed
+	}
 	if w.applies("availability", w.skipInOutage(), w.skipUnlessPlaceable()) &&
 		!w.eventually(func() bool { return !slices.ContainsFunc(w.before.running, missing) }) {
 		w.fail("availability", "%s no longer runs", w.before.running[slices.IndexFunc(w.before.running, missing)].service())

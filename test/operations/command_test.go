@@ -89,6 +89,9 @@ func (w *world) run(in invocation) *command {
 		c.backups = w.backupList()
 	}
 	w.label = c.name
+	if c.is("approve") && w.last.is("rollback") && w.last.wasRefused() && strings.Contains(w.last.text(), c.target()) {
+		w.label = "rollback" // which the approval carries out
+	}
 	c.result = w.cluster.gitswarm(c.invocation)
 	w.logf("  gitswarm %s: exit %d\n%s", strings.Join(c.args, " "), c.exit, indent(c.text()))
 	w.checkSecrecy(c.args, c.text())
@@ -313,7 +316,8 @@ func (w *world) typeSuggested(where invocation, args []string) *command {
 		w.applies("suggestion", "the command does not end")
 		return nil
 	}
-	if (slices.Contains(args, "--purge") || slices.Contains(args, "drain")) && !slices.Contains(args, "--yes") {
+	deletesKeys := args[0] == "kv" && slices.Contains(args, "--all")
+	if (slices.Contains(args, "--purge") || slices.Contains(args, "drain") || deletesKeys) && !slices.Contains(args, "--yes") {
 		args = append(args, "--yes") // the confirmation prompt needs a terminal
 	}
 	if name, _ := splitCommand(args); name == "" {

@@ -223,7 +223,7 @@ func mounts(st stack, s service, declared object) []string {
 			declared[volume] = object{"x-gitswarm": object{"was": inEnvironment(s["was"])}}
 		}
 		if s.has("slots") {
-			declared[volume].(object)["name"] = s["id"] + "-{{.Task.Slot}}"
+			declared[volume].(object)["name"] = strings.TrimRight(s["id"], "x") + "-{{.Task.Slot}}" // a move keeps it
 		}
 		if s.has("location") {
 			declared[s["id"]+"-spare"] = object{}

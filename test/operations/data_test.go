@@ -23,6 +23,8 @@ type data struct {
 	authors  map[string]container // who wrote each row
 	written  int
 
+	consents map[string]bool // by container.place: the user has agreed that it is left, and that is yet to happen
+
 	backups  map[backupKey]*backup
 	known    map[string]bool     // the files that a database has ever run on
 	seen     map[string][]string // exactly what those hold, unless a command has replaced them since
@@ -39,7 +41,7 @@ type ledger struct {
 func newData() data {
 	return data{
 		ledgers: map[string]*ledger{}, contents: map[string][]string{}, aside: map[string][]string{}, shown: map[string]string{},
-		authors: map[string]container{}, backups: map[backupKey]*backup{},
+		authors: map[string]container{}, consents: map[string]bool{}, backups: map[backupKey]*backup{},
 		known: map[string]bool{}, seen: map[string][]string{}, restored: map[string]restored{},
 	}
 }
@@ -67,6 +69,26 @@ func (d *data) confirm(message string) {
 	for _, l := range d.ledgers {
 		l.confirmed = l.confirmed || names(message, l.volume) || names(message, cmp.Or(d.shown[l.volume], l.volume))
 	}
+}
+
+// place identifies a database together with the files that it runs on.
+func (c container) place() string { return c.identity() + " " + c.volume + " " + c.node }
+
+// confirm records the user's consent to a message. It also covers rows that are written until the change happens.
+func (w *world) confirm(message string) {
+	w.data.confirm(message)
+	for _, c := range w.running {
+		if c.dir != "" && (names(message, c.volume) || names(message, w.data.nameOf(c.volume))) {
+			w.data.consents[c.place()] = true
+		}
+	}
+}
+
+// awaitsChange reports whether a commit or a drain has yet to reach a container.
+func (w *world) awaitsChange(c container) bool {
+	return w.stack(c.stack()).Sync != "synced" || slices.ContainsFunc(w.status.Problems, func(p api.Problem) bool {
+		return p.Subject == c.node && strings.Contains(p.Text, "is drained but still runs")
+	})
 }
 
 // destroy allows a volume to lose its contents.
@@ -106,6 +128,9 @@ func (w *world) checkData() {
 	w.checkRestored()
 	w.noteRows()
 	w.noteBackups()
+	maps.DeleteFunc(w.data.consents, func(place string, _ bool) bool {
+		return !slices.ContainsFunc(w.running, func(c container) bool { return c.place() == place && w.awaitsChange(c) })
+	})
 	holders := map[string][]container{}
 	for _, c := range w.running {
 		if c.dir != "" {
@@ -170,15 +195,17 @@ func (w *world) checkLedger(identity string, holders []container) {
 	if identity != withoutSlot(identity) {
 		check = "identity"
 	}
+	if w.stack(stackOf(l.service)).Stopped != nil { // a namesake that ran beside it has not taken its place
+		holders = slices.DeleteFunc(slices.Clone(holders), func(c container) bool {
+			return len(w.before.of(c.service())) > 0
+		})
+	}
 	sees := slices.IndexFunc(holders, func(c container) bool { return containsAll(c.rows(), l.rows) })
 	switch {
 	case sees >= 0:
 		w.applies(check)
 		l.service, l.volume = holders[sees].service(), holders[sees].volume
-		toCome := w.stack(stackOf(l.service)).Sync != "synced" || slices.ContainsFunc(w.status.Problems, func(p api.Problem) bool {
-			return p.Subject == holders[sees].node && strings.Contains(p.Text, "is drained but still runs")
-		})
-		l.confirmed = l.confirmed && toCome
+		l.confirmed = l.confirmed && w.awaitsChange(holders[sees])
 		return
 	case len(holders) == 0 && (w.isDeployed(identity) || w.asksAbout(l.volume)):
 		w.applies(check, "the database does not run")
@@ -200,7 +227,8 @@ func (w *world) checkLedger(identity string, holders []container) {
 // endsRollback reports whether a manual rollback from an earlier step has completed in this one.
 func (w *world) endsRollback(stack string) bool {
 	rollout := w.before.stack(stack).Rollout
-	return rollout != nil && rollout.Over == nil && slices.ContainsFunc(w.status.Problems, func(p api.Problem) bool {
+	pending := rollout != nil && rollout.Over == nil || w.before.stack(stack).Suspended != ""
+	return pending && slices.ContainsFunc(w.status.Problems, func(p api.Problem) bool {
 		return p.Kind == "HOLD" && p.Subject == stack && strings.Contains(p.Text, "rolled back by")
 	})
 }
@@ -258,7 +286,7 @@ func (w *world) writeRow(c container) {
 	}
 	l := w.data.ledgers[c.identity()]
 	if l == nil {
-		l = &ledger{service: c.service(), volume: c.volume}
+		l = &ledger{service: c.service(), volume: c.volume, confirmed: w.data.consents[c.place()]}
 		w.data.ledgers[c.identity()] = l
 	}
 	l.rows, w.data.authors[row] = append(l.rows, row), c

@@ -110,7 +110,7 @@ var effects = map[string]func(*world, *command) string{
 		})
 	},
 	"scale": func(w *world, c *command) string {
-		got := len(w.of(c.target()))
+		got := w.count(c.target())
 		return unless(c.operand(0) == fmt.Sprint(c.target(), "=", got), "%d containers run", got)
 	},
 	"stop": func(w *world, c *command) string {
@@ -296,7 +296,10 @@ func (w *world) isResponsive(stack string) bool {
 	lacksSecret := w.noSecret && strings.Contains(w.inputs(w.git, stack)+w.inputs(w.previous, stack), "secret:")
 	harmless := !lacksSecret && w.variables[stack]["MODE"] != "crash" && w.variables[stack]["TAG"] != "bad"
 	// The cluster cannot load the files of `apply` again, so those get new values with the next apply.
-	return w.before.atRest(stack) && !strings.HasPrefix(st.Running, "applied@") && (st.Sync == "synced" || st.Sync == "rolled-back") && (problemKind(st) == "" || problemKind(st) == "quarantine") &&
+	applied := strings.HasPrefix(st.Running, "applied@") || slices.ContainsFunc(w.before.status.Problems, func(p api.Problem) bool {
+		return p.Subject == stack && strings.HasPrefix(p.Text, "applied by ")
+	})
+	return w.before.atRest(stack) && !applied && (st.Sync == "synced" || st.Sync == "rolled-back") && (problemKind(st) == "" || problemKind(st) == "quarantine") &&
 		w.before.hasSource(stack) && !ungranted && harmless && !w.outage && !w.inCanary(stack) && w.canPlace()
 }
 

@@ -204,6 +204,10 @@ func (h histories) of(p *push) map[string]historyRow {
 	newest := map[string]historyRow{}
 	for stack, rows := range h {
 		at := decisiveRow(rows, p.commit)
+		untouched := fmt.Sprint(p.from.deployed()[stack]) == fmt.Sprint(p.to.deployed()[stack])
+		if at >= 0 && untouched && rows[at].Kind == "variables" { // it only names the commit that was the newest
+			continue
+		}
 		if at >= 0 && rows[at].Operator == "" && !rows[at].Began.Before(p.at) {
 			newest[stack] = rows[at]
 		}

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/gitswarm/gitswarm/manager/api"
 )
@@ -48,6 +49,8 @@ func (w *world) recover() {
 		suggested := w.suggestions()
 		if w.last != last && w.last.exit != 0 {
 			w.follow("")
+			time.Sleep(w.pace.degraded) // a waiting commit is retried after up to 30 s
+			w.settle()
 		} else if w.last == last && !w.eventually(func() bool { return w.unhealthy() == "" || w.suggestions() != suggested }) {
 			break
 		}

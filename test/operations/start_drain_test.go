@@ -22,7 +22,7 @@ func startsContainers(w *world, c *command) string {
 			if !w.before.service(s.ID).Scaled && !scaleReturned {
 				want = max(want, 1)
 			}
-			if got := w.count(s.ID); got < want && s.Starts == nil {
+			if got := w.count(s.ID) + w.countAtGiver(s.ID); got < want && s.Starts == nil {
 				missing = fmt.Sprintf("%s runs %d of %d containers", s.ID, got, want)
 				return false
 			}
@@ -39,6 +39,16 @@ func startsContainers(w *world, c *command) string {
 		w.fail("start", "%s was started, but %s", st.Name, missing)
 	}
 	return ""
+}
+
+// countAtGiver counts the containers of a moved service that its former stack runs until a canary is promoted.
+func (w *world) countAtGiver(service string) (count int) {
+	for _, k := range w.running {
+		if k.stack() != stackOf(service) && k.env["IDENTITY"] == w.git.services()[service]["id"] && w.inCanary(k.stack()) {
+			count++
+		}
+	}
+	return count
 }
 
 // emptiesNodes verifies that the containers of drained nodes stop, and that they run elsewhere unless
@@ -106,17 +116,17 @@ func (w *world) sharesWithWaitingMember(k container) bool {
 	st := w.git.deployed()[k.stack()]
 	volume := sharedVolume(st, st.services[strings.TrimPrefix(k.service(), k.stack()+"/")])
 	return volume != "" && slices.ContainsFunc(w.of(k.stack()), func(member container) bool {
-		return member.node == k.node && member.volume == w.data.onDisk(k.stack()+"/"+volume) && w.lacksMember(member.group())
+		mounts := member.volume == w.data.onDisk(k.stack()+"/"+volume) || member.env["SHARED"] == volume
+		return member.node == k.node && mounts && w.lacksMember(member.group())
 	})
 }
 
 // currentName returns the name that status has for a service whose containers may have outlasted a rename.
 func (w *world) currentName(service string) string {
-	for _, k := range w.before.of(service) {
-		for _, st := range w.status.Stacks {
-			if name := st.Name + strings.TrimPrefix(service, k.stack()); w.outlastsRename(k, name) {
-				return name
-			}
+	k := container{env: map[string]string{"SERVICE": service}}
+	for _, st := range w.status.Stacks {
+		if name := st.Name + strings.TrimPrefix(service, k.stack()); w.outlastsRename(k, name) {
+			return name
 		}
 	}
 	return service
