@@ -129,7 +129,9 @@ func withAdoptedSlots(stackView reconciler.View, kept, dropped []swarm.KeptVolum
 		if at < 0 || has(kept[at]) {
 			continue
 		}
-		if uses := task.Status.State.Live() && task.Node == kept[at].Node; uses || !slices.ContainsFunc(kept, has) {
+		_, mounts := ServiceOf(stackView, task) // a task of a superseded rollout may use another volume
+		uses := mounts && task.Status.State.Live() && task.Node == kept[at].Node
+		if uses || !slices.ContainsFunc(kept, has) {
 			kept[at].Slots = kept[at].Slots.With(task.Slot)
 		}
 	}
