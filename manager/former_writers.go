@@ -7,6 +7,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/util/codec"
 	"github.com/gitswarm/gitswarm/manager/internal/guard"
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/reconciler"
@@ -38,7 +39,7 @@ func (s *clusterState) formerWriters(ctx context.Context, view *store.View, stac
 			}
 		}
 		if reused && record.Name != stack.Record.Name {
-			rivals, err := s.stayingRivals(ctx, view, *record, added)
+			rivals, err := s.stayingRivals(ctx, view, *record, stack.Accepted, added)
 			if err != nil {
 				return nil, err
 			}
@@ -92,11 +93,20 @@ func awaitsRemoval(view *store.View, w, former guard.Writer, mount swarm.Mount) 
 
 // stayingRivals returns a reason to wait for each added writer whose database a stack still runs on the
 // same volume. That stack was about to give it up at admission, but a later commit may have kept it.
-func (s *clusterState) stayingRivals(ctx context.Context, view *store.View, record swarm.StackRecord, added []guard.Writer) (reasons []string, err error) {
+// If both stacks declare the volume as their own, any writer counts, because neither means to share it.
+func (s *clusterState) stayingRivals(
+	ctx context.Context, view *store.View, record swarm.StackRecord, receiver *swarm.Stack, added []guard.Writer,
+) (reasons []string, err error) {
 	healthy, err := s.content(ctx, record.Healthy.Content)
 	for _, rival := range guard.WritersOf(healthy) {
 		for _, w := range added {
 			mount, same := w.Conflict(rival.Writer, w.Service.DataPaths())
+			for _, shared := range w.Shared(rival.Writer) {
+				id := swarm.VolumeID(shared.WrittenData(w.Stack))
+				if ownership.Owns(healthy, id) && ownership.Owns(receiver, id) {
+					mount, same = shared, true
+				}
+			}
 			if same && mount.Kind == swarm.MountVolume && !s.isRetired(ctx, view, record, healthy, rival.Service) {
 				reasons = append(reasons, awaitsRemoval(view, w, rival, mount))
 			}
