@@ -11,6 +11,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/internal/dbdump"
 	"github.com/gitswarm/gitswarm/manager/internal/joint"
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -23,6 +24,7 @@ type target struct {
 	service swarm.ServiceID
 	policy  swarm.BackupPolicy // with the commands of its Type filled in
 	mounted bool               // the service mounts it as a node-local volume
+	owns    bool               // its revision declares the volume, even if another stack waits to take it over
 	spec    swarm.Service      // of the revision that runs
 
 	part volumeslots.Part // set by parts
@@ -31,7 +33,7 @@ type target struct {
 // parts returns a target for each part of the volume that is backed up separately, by ascending slot.
 func (s target) parts(view *store.View) (parts []target) {
 	record, _ := view.Stack(s.service.Stack())
-	if view.VolumeOwner(s.volume) != record.Name || s.spec.Backup == nil { // slots are those of the owner's replicas
+	if owner := s.owns || view.VolumeOwner(s.volume) == record.Name; !owner || s.spec.Backup == nil { // slots are those of the owner's replicas
 		return []target{s}
 	}
 	for _, s.part = range volumeslots.Parts(view.CopiesOf(s.volume), record, s.spec, view.Tasks(record.Name)) {
@@ -67,8 +69,10 @@ func (t *term) targets(ctx context.Context, view *store.View) ([]target, error) 
 			if service.Backup != nil {
 				id := swarm.NewVolumeID(record.Name, service.Backup.Volume)
 				mounted := slices.Contains(placement.MountedVolumes(record.Name, service), id)
+				healthy, _ := t.contents(ctx, record.Healthy.Content) // runningServices has reported an error
 				found = append(found, target{
 					volume: id, service: swarm.NewServiceID(record.Name, service.Name), policy: dbdump.Resolve(*service.Backup), mounted: mounted, spec: service,
+					owns: ownership.Owns(healthy, id),
 				})
 			}
 		}
