@@ -38,6 +38,7 @@ type proposal struct {
 	deploy   *swarm.DeployRules
 	kept     int                      // stacks that the source has afterwards
 	unread   []swarm.StackName        // new stacks that cannot be loaded
+	strays   []swarm.StackRecord      // stacks that have left git, and stay only because they were applied manually
 	renamed  map[swarm.StackName]bool // former names, whose pending commits it replaces
 
 	superseded planSet      // pending plans whose stacks it judges again

@@ -35,7 +35,7 @@ func (r *renderer) guardedCluster(ctx context.Context, p *proposal, failed *erro
 		*failed = errors.Join(*failed, err)
 		return writers
 	})
-	for _, record := range p.removed {
+	for _, record := range slices.Concat(p.removed, p.strays) {
 		cluster.Removed = append(cluster.Removed, record.Name)
 	}
 	for _, c := range p.candidates {
@@ -99,6 +99,7 @@ func (r *renderer) guardData(ctx context.Context, p *proposal) (failed error) {
 		}
 		change := p.guardedChange(c)
 		change.Running, change.Mounted = c.withoutTakenDown(runningServices(p.view, c.record, c.before, c.accepted)), mounted
+		change.Running = r.withLeftoverWriters(ctx, p.view, c.record, change.Running)
 		if change.Resumed && p.baseFailedSinceAdmission(c.record) {
 			change.Running = withoutApprovedRemovals(change.Running, c.accepted, c.stack)
 		}
@@ -130,6 +131,27 @@ func runningServices(view *store.View, record swarm.StackRecord, base, accepted 
 		}
 	}
 	return &mixed
+}
+
+// withLeftoverWriters adds the writers that a stack still runs from earlier attempts, if it has never been
+// healthy. A failed rollout removes no service, and such a stack has no revision that records them.
+func (r *renderer) withLeftoverWriters(
+	ctx context.Context, view *store.View, record swarm.StackRecord, running *swarm.Stack,
+) *swarm.Stack {
+	if running == nil || record.Healthy.Content != "" || record.Rollout.Phase != swarm.PhaseFailed {
+		return running
+	}
+	all, replicas := *running, replicasByService(view, record.Name)
+	for _, ended := range record.History {
+		earlier, _ := r.content(ctx, ended.To.Content) // a lost revision must not block a new commit
+		for _, w := range guard.WritersOf(earlier) {
+			serves := func(t *swarm.Task) bool { return t.Spec == w.Service.Spec && t.Status.State == swarm.TaskHealthy }
+			if _, listed := all.Service(w.Service.Name); !listed && slices.ContainsFunc(replicas[w.Service.Name], serves) {
+				all.Services = append(slices.Clip(all.Services), *w.Service)
+			}
+		}
+	}
+	return &all
 }
 
 // holdsData names the node where a volume lies that holds data, or "". With evenEmpty, any volume counts.

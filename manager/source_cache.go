@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/gitswarm/gitswarm/gitsync"
+	"github.com/gitswarm/gitswarm/manager/internal/manual"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/policy/rulefile"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -99,6 +100,14 @@ func (c *sourceCache) renamed() map[swarm.StackName]bool {
 func (p *proposal) noteDepartures(cache *sourceCache) {
 	p.removed, p.renamed = removedStacks(p.view, p.source.ID, cache, p.superseded), cache.renamed()
 	p.unread = slices.Sorted(maps.Keys(cache.unread))
+	fromGit := func(e swarm.Ended) bool { return e.To.Revision.Branch() != manual.AppliedRef }
+	for record := range p.view.EachStack() {
+		_, found := cache.found[record.Name]
+		absent := record.Source == p.source.ID && !found && !p.renamed[record.Name]
+		if absent && record.Applied != nil && slices.ContainsFunc(record.History, fromGit) {
+			p.strays = append(p.strays, *record)
+		}
+	}
 }
 
 // removedStacks returns the stacks of a source that its tree no longer has,
