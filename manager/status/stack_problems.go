@@ -33,13 +33,16 @@ func (s Snapshot) problemsOf(r swarm.StackRecord, stack Stack) []Problem {
 		problem.Subject = stack.Name
 		found = append(found, problem)
 	}
-	if pending := r.Held() || r.AwaitsBuild(); pending && stack.Sync != Suspended && r.Rollout.Phase == swarm.PhaseWaiting && r.Rollout.Why != "" {
-		found = append(found, rolloutWaitProblem(r)) // the sync state describes the newer commit
+	pending := (r.Held() || r.AwaitsBuild()) && stack.Sync != Suspended
+	applied := stack.Sync == Suspended && r.Applied != nil && !r.Frozen()
+	if (pending || applied) && r.Rollout.Phase == swarm.PhaseWaiting && r.Rollout.Why != "" {
+		found = append(found, rolloutWaitProblem(r)) // the sync state describes the newer commit or the apply
 	}
 	if problem, ok := headProblem(r, stack); ok {
 		problem.Subject = stack.Name
 		found = append(found, problem)
 	}
+	found = withAppliedProblem(found, r, stack)
 	if halted := stack.Sync == Paused || stack.Sync == Failed && r.Healthy.Content != ""; halted && !r.IsStopped() {
 		found = append(found, s.pausedMoveProblems(r)...)
 	}
@@ -139,6 +142,12 @@ func (s Snapshot) syncProblem(r swarm.StackRecord, stack Stack) (Problem, bool) 
 			if r.Problem != nil { // a retry is for the newest commit, which is blocked
 				command = strings.TrimSuffix("gitswarm restart "+name+"/"+swarm.DeclaredService(failedService(r.Rollout)), "/")
 			}
+			unplaced := func(t swarm.Task) bool {
+				return t.Service.Name() == failedService(r.Rollout) && t.Node == "" && t.Status.State.Live()
+			}
+			if slices.ContainsFunc(s.Tasks[r.Name], unplaced) { // another restart would wait for the same node
+				command = "gitswarm ps " + name
+			}
 			return Problem{Code: codeRolloutPaused, Since: r.Rollout.Over, Text: text, Command: command}, true
 		}
 		command := "gitswarm rollback " + name
@@ -165,9 +174,6 @@ func (s Snapshot) syncProblem(r swarm.StackRecord, stack Stack) (Problem, bool) 
 func headProblem(r swarm.StackRecord, stack Stack) (Problem, bool) {
 	failed := stack.Sync == RolledBack || stack.Sync == Failed || stack.Sync == Paused
 	earlier := failed || stack.Sync == Rolling || awaitsStart(r)
-	if failed && (r.Problem == nil || r.Problem.Kind == swarm.ProblemQuarantine) && r.Applied != nil && !r.Applied.Local() { // git may no longer have the stack
-		return Problem{Code: codeStackSuspended, Text: heldBack(r), Command: r.EndHold()}, true
-	}
 	if manual.ApplyRefused(r) && stack.Sync == Suspended {
 		return refusedProblem(r), true
 	}
@@ -185,6 +191,17 @@ func headProblem(r swarm.StackRecord, stack Stack) (Problem, bool) {
 		}
 	}
 	return Problem{}, false
+}
+
+// withAppliedProblem adds that a stack does not follow git, if a failure or a refusal would hide that. No
+// commit may come to replace those, because git may no longer have the stack.
+func withAppliedProblem(found []Problem, r swarm.StackRecord, stack Stack) []Problem {
+	applied := r.Applied != nil && !r.Applied.Local()
+	hidden := slices.Contains([]Sync{RolledBack, Failed, Paused, Refused}, stack.Sync)
+	if !applied || !hidden || slices.ContainsFunc(found, func(p Problem) bool { return p.Code == codeStackSuspended }) {
+		return found
+	}
+	return append(found, Problem{Code: codeStackSuspended, Subject: stack.Name, Text: heldBack(r), Command: r.EndHold()})
 }
 
 func refusedProblem(r swarm.StackRecord) Problem {
