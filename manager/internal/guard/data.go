@@ -23,12 +23,24 @@ func (k Cluster) hiddenData(c Change) (found []Question) {
 		Where:     k.HoldsData,
 		Continued: func(mount swarm.Mount) bool { return k.continues(c, mount) },
 		WorkTree:  c.WorkTree,
-		Names:     k.VolumeNames(),
+		Names:     k.namesAfter(c),
 		Deployed:  c.Healthy != nil || k.directoriesInUse(c),
 	}) {
 		found = append(found, Question{risk, revert})
 	}
 	return found
+}
+
+// namesAfter names the volumes that a change adds as its files do. The others keep their current names.
+func (k Cluster) namesAfter(c Change) ownership.Names {
+	names := k.names()
+	for _, volume := range c.Next.Volumes {
+		id, name := ownership.Declared(c.Stack, volume), swarm.NewVolumeID(c.Stack, volume.Name)
+		if !volume.External && names.Of(id) != name && !Writes(c.Running, string(id)) {
+			names = names.Rename(id, name)
+		}
+	}
+	return names
 }
 
 // directoriesInUse reports whether a service with a host directory has been healthy. A database keeps serving
