@@ -168,6 +168,9 @@ func (ch *change) rollback(record *swarm.StackRecord, to swarm.Rendered, pastBlo
 		})
 	}
 	record.Accepted, record.Removing = to, false
+	if record.Held() && record.Admission != nil {
+		record.Admission = &swarm.Admission{} // it was judged against the revision that is rolled back
+	}
 	ch.rollBackVariables(record, from, to, pastBlocked)
 	readAgain(record)
 	if record.Problem == nil && record.Head.Content != to.Content {
