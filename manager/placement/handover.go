@@ -208,7 +208,7 @@ func (h *handovers) outgoing(dropped ...claim) (all []move) {
 	}
 	for other := range h.view.EachStack() {
 		atRest := other.Head.Content == other.Healthy.Content && other.Accepted.Content == other.Healthy.Content
-		if atRest || other.Removing || !h.isAnyPeer(other) {
+		if atRest || !h.isAnyPeer(other) || h.takesNothing(other) {
 			continue
 		}
 		wanted := append(h.wanted(other.Name, h.content(other.Head)), h.wanted(other.Name, h.content(other.Accepted))...)
@@ -216,6 +216,12 @@ func (h *handovers) outgoing(dropped ...claim) (all []move) {
 		all = append(all, slices.DeleteFunc(moves, func(m move) bool { return !h.canMove(m, other) || h.ceded(m) })...)
 	}
 	return all
+}
+
+// takesNothing reports whether a stack is being removed, or has failed and then left git.
+func (h *handovers) takesNothing(r *swarm.StackRecord) bool {
+	removes := func(change changelog.Change) bool { return change.Part(r.Name).Removes }
+	return r.Removing || r.Head.Content == "" && rolloutFailed(*r) && slices.ContainsFunc(h.view.OpenChanges(r.Name), removes)
 }
 
 // gives reports whether a content of the giver's stack does without the claim, in all of its services.

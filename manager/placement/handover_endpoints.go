@@ -155,7 +155,8 @@ func (h *handovers) dueAfter(decision swarm.Decision) func(move, bool) bool {
 	return func(m move, dropped bool) bool {
 		serves, outage := h.runs(m.to.service, swarm.TaskHealthy), !h.runs(m.from.service, swarm.TaskHealthy)
 		definition, _ := h.stack.Accepted.Service(m.to.service.Name())
-		scaledToZero := definition.Replicas == 0 && !definition.Mode.PerNode()
+		replicas, _ := h.stack.Record.ReplicasOf(&definition)
+		scaledToZero := replicas == 0 && !definition.Mode.PerNode()
 		able := serves || outage || scaledToZero
 		converged := rollout.Phase == swarm.PhaseHealthy || rollout.Phase == swarm.PhaseRolledBack
 		switch {

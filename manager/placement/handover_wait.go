@@ -93,6 +93,12 @@ func (h *handovers) awaitedReceivers(dropped, wanted []claim, next *swarm.Stack)
 	if h.stack.Healthy == nil {
 		return nil, nil
 	}
+	leftOver := except(dropped, h.wanted(h.stack.Record.Name, h.stack.Healthy))
+	dropped = slices.DeleteFunc(slices.Clone(dropped), func(c claim) bool {
+		_, stays := next.Service(c.service.Name())
+		_, existed := h.stack.Healthy.Service(c.service.Name())
+		return stays && existed && slices.Contains(leftOver, c) // a rollback would not keep it either
+	})
 	moves := h.outgoing(dropped...)
 	if c, revoked := h.revoked(dropped, wanted); revoked && len(moves) == 0 {
 		why := fmt.Sprintf("%s still serves %s, because a later commit has canceled its move", c.service, c)
@@ -162,7 +168,7 @@ func (h *handovers) unreadablePeer() (swarm.StackRecord, bool) {
 	own := h.stack.Record
 	changes := h.view.OpenChanges(own.Name)
 	for other := range h.view.EachStack() {
-		if other.Head.Content != "" || other.Problem == nil || other.Removing || !h.isPeer(other) {
+		if other.Head.Content != "" || other.Problem == nil || !h.isPeer(other) || h.takesNothing(other) {
 			continue
 		}
 		involved := other.Name == own.Rollout.Handover.Peer
@@ -231,18 +237,20 @@ func (h *handovers) chain(name swarm.StackName) (all []swarm.StackRecord) {
 // does, or two stacks would keep each other failed. An unapproved fix does not resume one.
 func (h *handovers) failed(peer swarm.StackRecord) bool {
 	own := h.stack.Record
-	withdrawn := own.Rollout.Withdrawn && rolloutFailed(own) || WithdrawnFor(own) != ""
+	withdrawn := own.Rollout.Withdrawn && rolloutFailed(own) && !own.Removing || WithdrawnFor(own) != ""
 	for _, r := range h.chain(peer.Name) {
 		switch fixUnderWay := r.Problem != nil && !headFailed(r); {
 		case r.Held() && r.Problem.Hold.Failed:
 			return r.Problem.Hold.After != h.stack.Record.Name
 		case withdrawn && fixUnderWay && r.Problem.Kind == swarm.ProblemApproval:
 			return true
+		case r.Removing && r.Rollout.Handover.Failed: // its receiver comes next
 		case r.Removing, fixUnderWay:
 			return false
 		case WithdrawnFor(r) != "":
 		case !rolloutFailed(r):
-			return headFailed(r) && r.Accepted.Content == r.Healthy.Content
+			awaitsResume := r.Problem != nil && r.Problem.Kind == swarm.ProblemApplied
+			return headFailed(r) && !awaitsResume && r.Accepted.Content == r.Healthy.Content
 		case !r.Rollout.Withdrawn:
 			return true
 		}
@@ -267,7 +275,8 @@ func (h *handovers) goesFirst(receiver swarm.StackRecord, next *swarm.Stack, sto
 	seen := make(map[swarm.StackName]bool)
 	for receiver.Held() && receiver.Problem.Hold.After != "" && !seen[receiver.Name] {
 		if seen[receiver.Name] = true; receiver.Problem.Hold.After == h.stack.Record.Name {
-			return !h.stack.Record.Removing // no stack deploys after a removed one, so the hold is about to end
+			// No stack deploys after a removed one, and this rollout cannot end a wait for a later commit.
+			return !h.stack.Record.Removing && h.stack.Record.Problem == nil
 		}
 		receiver = h.record(receiver.Problem.Hold.After)
 	}
