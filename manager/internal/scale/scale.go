@@ -22,14 +22,15 @@ type Revision struct {
 // Ends returns the record's ScaleEnds once next is accepted in place of the current revisions.
 func Ends(record swarm.StackRecord, next Revision, current ...Revision) map[string]swarm.ServiceVersion {
 	ends := make(map[string]swarm.ServiceVersion)
+	replaces := slices.ContainsFunc(current, func(r Revision) bool { return r.Stack != nil })
 	for name := range record.Scale {
 		service, exists := next.Stack.Service(name)
-		replaces, inherits := false, false
+		inherits := false
 		for _, revision := range current {
 			if old, had := revision.Stack.Service(name); had {
 				_, scaled := record.ReplicasOf(&old)
 				untouched := revision.Commit == next.Commit || renamesImages(revision.Stack, next.Stack) && sameButNames(old, service)
-				replaces, inherits = true, inherits || scaled && keepsScale(old, service, untouched)
+				inherits = inherits || scaled && keepsScale(old, service, untouched)
 			}
 		}
 		if exists && replaces && !inherits {
