@@ -55,8 +55,11 @@ func (s *situation) formerWriters(successor *replica, g target) (former []*repli
 		def := before(other)
 		takesOver := def != nil && exclusive(def) && s.writeSameData(def, g.def) && (own == nil || !s.writeSameData(def, own))
 		takesOver = takesOver || def != nil && s.seededVolume(g.def, def, nil) != ""
-		// The mounts of a task from a superseded rollout are not known here. It must go in any case.
-		superseded := func(t *task) bool { return t.Exclusive && t.Status.State.Live() && (def == nil || t.Spec != def.Spec) }
+		superseded := func(t *task) bool {
+			writes := t.Exclusive && t.Status.State.Live() && (def == nil || t.Spec != def.Spec)
+			spec := s.view.Specs[t.Spec] // if its mounts are not known, it must go in any case
+			return writes && (spec == nil || s.writeSameData(&swarm.Service{Task: *spec}, g.def))
+		}
 		bySlot := def != nil && singlewriter.PerReplica(def) && singlewriter.PerReplica(g.def)
 		for _, st := range other.extra {
 			hasOwnSuccessor := bySlot && slices.ContainsFunc(sv.replicas, func(r *replica) bool { return r != successor && r.slot == st.slot })

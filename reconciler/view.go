@@ -22,7 +22,7 @@ type View struct {
 	PreStart []swarm.Task // the tasks of pre_start steps, which are not in Tasks
 
 	// Specs are those of tasks that neither content has any more, by digest; of
-	// services with OnChange alone.
+	// services with OnChange, and of single writers that are removed.
 	Specs map[swarm.Digest]*swarm.TaskSpec
 
 	// Load is how many tasks of all stacks stay on each node; nil where nobody

@@ -9,20 +9,21 @@ import (
 )
 
 // supersededSpecs loads the task specs of containers that still run an older revision. It covers
-// only services that reload files in place. The spec that a container runs determines whether it
-// can reload the new files.
+// services that reload files in place, because the spec determines whether a container can reload
+// the new files. It also covers removed single writers, whose data another service may need.
 func (s *Cluster) supersededSpecs(ctx context.Context, view reconciler.View) (map[swarm.Digest]*swarm.TaskSpec, error) {
 	known := knownSpecs(view)
-	if len(known) == 0 {
-		return nil, nil
-	}
 	specs := make(map[swarm.Digest]*swarm.TaskSpec)
 	for _, task := range view.Tasks {
 		current, reloads := known[task.Service.Name()]
-		if !reloads || current[task.Spec] || specs[task.Spec] != nil || !task.Status.State.Running() {
+		needed := reloads && !current[task.Spec] || isSupersededWriter(view, task)
+		if !needed || specs[task.Spec] != nil || !task.Status.State.Running() {
 			continue
 		}
 		data, err := s.blobs.Get(ctx, task.Spec)
+		if err != nil && !reloads { // without its spec, a writer stops before any other starts
+			continue
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -33,6 +34,15 @@ func (s *Cluster) supersededSpecs(ctx context.Context, view reconciler.View) (ma
 		specs[task.Spec] = spec
 	}
 	return specs, nil
+}
+
+func isSupersededWriter(view reconciler.View, task swarm.Task) bool {
+	if !task.Exclusive || view.Accepted == nil {
+		return false
+	}
+	_, stays := view.Accepted.Service(task.Service.Name())
+	healthy, _ := view.Healthy.Service(task.Service.Name())
+	return !stays && healthy.Spec != task.Spec
 }
 
 // knownSpecs returns the accepted and healthy spec digests of each service that reloads files in
