@@ -70,6 +70,9 @@ func (s *judgement) due() (swarm.Rendered, bool) {
 	if r.ID == 0 || r.Phase == swarm.PhaseSuperseded || accepted.Content != r.To.Content && !refused {
 		return accepted, !refused
 	}
+	if abandoned := !r.Phase.Ended() && s.content(r.To) == nil; abandoned && accepted.Content != "" {
+		return s.view.Record.Healthy, s.view.Healthy != nil // it was replaced by content that has failed before
+	}
 	if r.Withdrawn && !refused && r.Phase != swarm.PhaseRollingBack {
 		return accepted, !s.view.Handovers.Failed || s.restartAsked()
 	}
