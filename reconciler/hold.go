@@ -29,13 +29,17 @@ func (s *step) holdServices(services []*service) {
 		}
 		returnsToGiver := sv.from == nil && s.mustGiveBack() // the giver cannot start while this service runs
 		if s.scaled(sv) || returnsToGiver {
-			for _, st := range sv.extra {
-				s.discard(st)
-			}
-			sv.extra = nil
+			s.discardExtra(sv)
 		}
 		s.leaveRest(sv)
 	}
+}
+
+func (s *step) discardExtra(sv *service) {
+	for _, st := range sv.extra {
+		s.discard(st)
+	}
+	sv.extra = nil
 }
 
 // scaled reports whether an operator set the number of a service's replicas: what

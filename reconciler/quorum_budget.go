@@ -28,7 +28,8 @@ func (s *situation) loadGroups() {
 	}
 	record.Rollout, record.Accepted = s.rollout, s.rollout.To
 	stack := quorum.Stack{Record: record, Accepted: s.content(s.rollout.To), Healthy: s.view.Healthy, Tasks: s.view.Tasks}
-	if s.rollout.Phase == swarm.PhaseHealthy {
+	held := s.rollout.Phase == swarm.PhaseWaiting && (s.isObstructed() || s.view.Handovers.Postpones)
+	if s.rollout.Phase == swarm.PhaseHealthy || held && s.rollout.Touched.IsZero() && s.view.Healthy != nil {
 		stack.Accepted = nil
 	}
 	for _, group := range stack.Groups() {

@@ -112,6 +112,9 @@ func (s *step) wait(why string) {
 			}
 			s.tend(st, s.own(st), false)
 		}
+		if s.scaled(sv) {
+			s.discardExtra(sv)
+		}
 		s.leaveRest(sv)
 	}
 }

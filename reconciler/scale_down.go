@@ -40,7 +40,8 @@ func (s *situation) vacated(st *replica) bool {
 // beganToLeave reports whether a replica that is not wanted has been asked to go. A member that has merely
 // failed keeps its slot until its turn.
 func (s *situation) beganToLeave(st *replica) bool {
-	if st.any((*task).staying) || !st.any((*task).asked) {
+	moves := s.rollout.Phase == swarm.PhaseWaiting && st.any((*task).holding) // the healthy revision still needs it
+	if moves || st.any((*task).staying) || !st.any((*task).asked) {
 		return false
 	}
 	return !st.service.inQuorum || st.tasks[len(st.tasks)-1].asked()

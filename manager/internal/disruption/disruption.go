@@ -46,6 +46,9 @@ func Load(ctx context.Context, view *store.View, contents Contents, name swarm.S
 	if err != nil {
 		return stack, fmt.Errorf("read stack %s: %w", name, err)
 	}
+	if r := record.Rollout; r.Phase == swarm.PhaseWaiting && r.Touched.IsZero() && stack.Healthy != nil {
+		stack.Accepted = nil // no member joins or leaves before the rollout begins
+	}
 	stack.Tasks = view.Tasks(name)
 	return stack, nil
 }
