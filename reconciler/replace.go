@@ -55,6 +55,11 @@ func (s *changes) thin(st *replica, g target) {
 				s.push(t, swarm.DesiredStop)
 			}
 		}
+		for _, t := range st.tasks[:first] { // its move was under way when the rollout reached the replica
+			if t.holding() && t.unwelcome != "" && t.Spec == st.tasks[first].Spec {
+				s.evict(t)
+			}
+		}
 	}
 }
 
