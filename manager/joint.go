@@ -144,10 +144,10 @@ func (r *jointRound) part(record swarm.StackRecord, opens windowCache) *joint.Pa
 	r.contents[record.Name], r.err = c, errors.Join(r.err, err)
 	p := &joint.Part{
 		StackRecord: record, Gives: joint.Given(c.from, c.next), Takes: joint.Taken(c.healthy, c.next),
-		Gave: len(joint.Given(c.from, c.base)) > 0,
 		Runs: len(joint.Taken(c.healthy, c.base)) > 0 || !record.Rollout.Phase.Ended(),
 		Idle: isIdle(r.view, record, c.healthy), Stopped: record.Accepted.Content == record.Healthy.Content,
 	}
+	p.Gave = slices.ContainsFunc(joint.Given(c.from, c.base), func(item joint.Item) bool { return slices.Contains(p.Gives, item) })
 	if record.Removing {
 		peer, _ := r.view.Stack(record.Rollout.Handover.Peer)
 		receiver, err := r.content(r.ctx, peer.Accepted.Content)

@@ -301,7 +301,7 @@ func (r *round) followReceivers(giver *Part, v *Verdict) {
 		}
 	}
 	mustWithdraw := func(p *Part) bool {
-		abortable := (p.Idle || p.suspendsDataOf(giver)) && !IsWithdrawn(p.StackRecord)
+		abortable := (p.Idle || p.suspendsDataOf(giver) || p.awaitsFailedPeer()) && !IsWithdrawn(p.StackRecord)
 		return p.mustWithdraw() || overdue[p] && abortable
 	}
 	goesOn := func(p *Part) bool { return p.Runs && !mustWithdraw(p) && !p.Keeps }
@@ -329,7 +329,7 @@ func (r *round) followReceivers(giver *Part, v *Verdict) {
 // isOverdue reports whether a giver has waited long enough for a receiver that no deadline of its own would end.
 func (r *round) isOverdue(giver, p *Part) bool {
 	suspended := p.suspendsDataOf(giver)
-	if suspended && p.Idle { // waiting cannot help
+	if suspended && p.Idle || giver.Stopped && p.awaitsFailedPeer() { // waiting cannot help
 		return true
 	}
 	return giver.Stopped && (suspended || p.stalls()) && r.cluster.Overdue(p)

@@ -142,7 +142,7 @@ type Part struct {
 	swarm.StackRecord
 	Gives, Takes []Item // by its newest commit
 
-	Gave bool // its accepted revision lacks something of Joint.From
+	Gave bool // its accepted revision lacks something of Gives
 	Runs bool // it has or is about to have containers for what it takes
 
 	Keeps bool // its rollback has failed, and left a writer that only a completed rollback stops
@@ -208,6 +208,13 @@ func (p *Part) expedited() bool { return p.Gate != nil && p.Gate.Expedited }
 func (p *Part) stalls() bool {
 	readiness, _ := p.readiness()
 	return p.Idle || p.Rollout.Phase.Ended() && (readiness == Preparing || readiness == Stuck)
+}
+
+// awaitsFailedPeer reports whether the part's rollout has ended because a stack with which it exchanges a
+// domain or port has failed. It would resume only after a fix of that stack.
+func (p *Part) awaitsFailedPeer() bool {
+	r := p.Rollout
+	return r.Withdrawn && r.Handover.Failed && r.Phase.Ended() && r.To.Content == p.Accepted.Content
 }
 
 // mustWithdraw reports whether the part has failed, and could restart its new services automatically.
