@@ -77,7 +77,8 @@ func (a *accepter) checkHeld(ctx context.Context, held map[swarm.StackName]bool,
 		if manual.Held(record) { // neither the source's rules nor its suspension concern an apply
 			source, watched = swarm.Source{}, true
 		}
-		if !record.Held() || !watched || source.Suspended != "" || record.Frozen() {
+		frozen := record.Suspended != "" || record.IsStopped() && !isLeaving(record) // a removal needs no start
+		if !record.Held() || !watched || source.Suspended != "" || frozen {
 			controller.Report(ctx, string(name), nil)
 			continue
 		}
