@@ -172,6 +172,9 @@ func (p *proposal) offerPlans() {
 		offer(approveCommand, append(together, p.holdTogether(together[0].stack)...)...)
 	}
 	for _, c := range p.candidates {
+		if c.problem != nil && c.proceeds() { // only the removals without approval count
+			p.removals.Services = max(p.removals.Services-len(c.removedServices()), 0)
+		}
 		if !c.asks() {
 			continue
 		}
@@ -275,7 +278,6 @@ func (p *proposal) holdTogether(cause swarm.StackName) (held []member) {
 		if involved := c.touch == touchYes && (all || p.inheritsFromRemoved(c)); !involved && !p.unblocks(c) {
 			continue
 		}
-		p.removals.Services = max(p.removals.Services-len(c.removedServices()), 0) // only those without approval count
 		if c.problem == nil {
 			c.ask("", swarm.Risk{Code: swarm.RiskSameChange, Text: "the same change needs approval for stack " + string(cause)})
 			c.problem.Text += "see why with `gitswarm status`, then "
