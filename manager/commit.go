@@ -111,7 +111,9 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 		}
 		c.cache.found[f.Name] = f
 		touch := progress.touch(f, record)
-		if record.Source != source.ID || superseded[admissionOf(record)] && !record.VariablesPending {
+		isFormer := func(other gitsync.Found) bool { return other.Name == record.Transfer.From }
+		formerReturns := record.Transfer != nil && slices.ContainsFunc(found, isFormer) // before its rename was deployed
+		if record.Source != source.ID || formerReturns || superseded[admissionOf(record)] && !record.VariablesPending {
 			touch = touchYes
 		}
 		switch waits := record.Problem != nil && (record.Problem.Kind == swarm.ProblemWaiting || reruled && record.Problem.Kind == swarm.ProblemPolicy); {

@@ -312,6 +312,9 @@ func (c *candidate) planUntouched(tree *gitsync.Tree, current, pending bool) {
 	admitted := record.Problem == nil || record.Held() || record.AwaitsBuild()
 	if admitted && sameInputs(tree, c.found, record) {
 		c.touch, c.approved = touchNo, true // it got its approvals when these files were admitted
+		if record.Held() && c.pending != nil && c.stack != nil {
+			c.stack, c.head = c.pending, record.Head
+		}
 	}
 	if c.before == nil || !untouched(tree, c.found, record) {
 		return

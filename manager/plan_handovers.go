@@ -35,6 +35,9 @@ func failedPeer(record swarm.StackRecord) swarm.StackName {
 	if record.Problem == nil && record.Rollout.Withdrawn && !changelog.HeadRolledBackManually(record) {
 		return record.Rollout.Handover.Peer
 	}
+	if record.Held() && record.Problem.Hold.Failed {
+		return record.Problem.Hold.After
+	}
 	return placement.WithdrawnFor(record)
 }
 
@@ -54,7 +57,7 @@ func planResumptions(change *proposal) {
 		for _, c := range resumed {
 			if c.record.Problem == nil {
 				c.stack, c.head = c.accepted, c.record.Accepted
-			} else if !needsApproval {
+			} else if !needsApproval && !c.record.Held() {
 				c.problem = nil
 			}
 			resume(c.found.Name, needsApproval)
