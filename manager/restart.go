@@ -54,14 +54,19 @@ func (m *Manager) renew(ctx context.Context, name swarm.StackName, renewal build
 		return fmt.Errorf("restart %s: %w", name, err)
 	}
 	failedBefore := slices.ContainsFunc(record.Quarantine, func(q swarm.Quarantined) bool { return q.Content == head.Content })
+	rolledBack := revisions.Base(record).Revision != head.Revision && record.Rollout.Phase != swarm.PhasePaused
 	switch {
 	case head.Unbuilt:
 		return m.redeployUnbuilt(ctx, record, head, by)
-	case failedBefore && revisions.Base(record).Revision != head.Revision && record.Rollout.Phase != swarm.PhasePaused:
+	case failedBefore && rolledBack:
 		return m.redeployBase(ctx, record, renewal, by)
 	}
 	cause := &changelog.Request{Summary: "update the images of " + cmp.Or(strings.Join(renewal.Services, ", "), "all services")}
 	err = m.admit(ctx, store.Command{By: by, Change: cause, Operate: &store.Operate{Stack: name, Accept: &head}})
+	needsRetry := cmp.Or(problemOf(err, name), &swarm.Problem{}).Kind == swarm.ProblemQuarantine
+	if needsRetry && rolledBack {
+		return m.redeployBase(ctx, record, renewal, by)
+	}
 	if err != nil || !failedBefore {
 		return err
 	}
