@@ -128,6 +128,8 @@ func (w wait) judgeNewest(r swarm.StackRecord, source swarm.Source) (Outcome, bo
 // of replicas, another revision. An older rollout that failed is none of it.
 func (w wait) judgeAsked(r swarm.StackRecord, source swarm.Source) (Outcome, bool) {
 	switch {
+	case len(w.goal.Services) > 0 && w.goal.After > r.Rollout.ID: // no rollout concerns the request
+		return w.judgeServices(r)
 	case w.goal.IgnoreBuilds || len(w.goal.Services) > 0: // commands that start builds wait for the whole stack
 	case awaitsRequestedBuild(r):
 		return w.judgeBuild(r)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -164,7 +165,9 @@ func awaitServices(ctx context.Context, a *cli.App, volume status.Volume, timeou
 	if len(volume.Services) == 0 || strings.Contains(strings.Join(volume.Services, ""), "/") { // shared by several stacks
 		return nil
 	}
-	return cli.AwaitGoal(ctx, a, status.Goal{Stack: swarm.ServiceID(volume.ID).Stack(), Services: volume.Services, Accepted: true}, timeout)
+	goal := status.Goal{Stack: swarm.ServiceID(volume.ID).Stack(), Services: volume.Services, Accepted: true}
+	goal.After = math.MaxInt32 // a move starts no rollout, so none decides its result
+	return cli.AwaitGoal(ctx, a, goal, timeout)
 }
 
 // movingVolume returns the copy that moves. If several could be meant, it returns the one whose move
