@@ -66,20 +66,30 @@ func (s Snapshot) handoverProblem(r swarm.StackRecord, stack Stack) (Problem, bo
 
 // awaitedReceiverProblem explains why a removed stack is still listed: it returns if its receiver fails.
 func (s Snapshot) awaitedReceiverProblem(giver swarm.StackRecord) (Problem, bool) {
+	r, found := s.awaitedReceiver(giver)
+	until := fmt.Sprintf("until stack %s is healthy", r.Name)
+	if r.Rollout.HoldsCanary() {
+		until = fmt.Sprintf("until the canary of stack %s is promoted", r.Name)
+	} else if handover := r.Rollout.Handover; handover.Ready {
+		until = fmt.Sprintf("while stack %s waits: %s", r.Name, handover.Why)
+	}
+	return Problem{
+		Code: codeRolloutRunning, Text: "being removed: kept for a rollback " + until,
+		Command: cmp.Or(promoteCommand(r), "gitswarm status "+string(r.Name)),
+	}, found
+}
+
+// awaitedReceiver returns an unfinished stack of the change that a giver may return from.
+func (s Snapshot) awaitedReceiver(giver swarm.StackRecord) (swarm.StackRecord, bool) {
+	if !giver.Joint.MayReturn() {
+		return swarm.StackRecord{}, false
+	}
 	shared := func(commit swarm.Revision) bool { return slices.Contains(giver.Joint.Commits, commit) }
 	for _, r := range s.Stacks {
 		unfinished := !r.Removing && r.Accepted.Content != r.Healthy.Content
-		if !unfinished || r.Source != giver.Source || !slices.ContainsFunc(r.Joint.Commits, shared) {
-			continue
+		if unfinished && r.Source == giver.Source && slices.ContainsFunc(r.Joint.Commits, shared) {
+			return r, true
 		}
-		until := fmt.Sprintf("stack %s is healthy", r.Name)
-		if r.Rollout.HoldsCanary() {
-			until = fmt.Sprintf("the canary of stack %s is promoted", r.Name)
-		}
-		return Problem{
-			Code: codeRolloutRunning, Text: "being removed: kept for a rollback until " + until,
-			Command: cmp.Or(promoteCommand(r), "gitswarm status "+string(r.Name)),
-		}, true
 	}
-	return Problem{}, false
+	return swarm.StackRecord{}, false
 }
