@@ -73,6 +73,8 @@ func (r *renderer) writersAfter(ctx context.Context, p *proposal) (future guard.
 			next = newest
 		case c != nil:
 			newest = c.head.Content
+		case record.Problem == nil && revisions.Withdrawn(record) && len(guard.NewWriters(load(next), load(newest))) == 0:
+			next = newest // a giver resumes with the fix of its receiver
 		}
 		future.Add(load(record.Healthy.Content), load(record.Accepted.Content), load(next), load(newest))
 		if c == nil && p.stands(record) {
