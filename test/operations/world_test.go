@@ -138,7 +138,12 @@ func parseHeader(header string) (nodes []string, local bool) {
 	return nodes, header == "local"
 }
 
-func (w *world) logf(format string, args ...any) { fmt.Fprintf(&w.log, format+"\n", args...) }
+func (w *world) logf(format string, args ...any) {
+	fmt.Fprintf(&w.log, format+"\n", args...)
+	if *logsFlag { // a sequence that hangs never prints its transcript
+		fmt.Printf(format+"\n", args...)
+	}
+}
 
 func (w *world) fail(check, format string, args ...any) {
 	kind, text := check+" after "+w.label, fmt.Sprintf(format, args...)
