@@ -82,6 +82,8 @@ func (r *renderer) supersededBy(ctx context.Context, p *proposal) (planSet, erro
 			return nil, err
 		} else if possible {
 			delete(plans, plan)
+		} else {
+			plans[plan] = true
 		}
 	}
 	return plans, nil
