@@ -31,7 +31,7 @@ func (a *accepter) updateRunning(ctx context.Context, view *store.View, source s
 		absent := !slices.ContainsFunc(found, func(f gitsync.Found) bool { return f.Name == record.Name }) // its removal or rename waits
 		if absent && hasTwoCommits(*record) && record.Applied == nil && !record.Removing {
 			const why = "the stack did not get the new variables, because it has containers of two commits"
-			if err := a.declineVariables(ctx, view, source, *record, why); err != nil {
+			if err := a.rejectVariables(ctx, view, source, *record, why); err != nil {
 				return nil, err
 			}
 		}
@@ -52,7 +52,7 @@ func (a *accepter) updateRunning(ctx context.Context, view *store.View, source s
 			results[record.Name] = ""
 		}
 		if why := results[record.Name]; absent && why != "" {
-			if err := a.declineVariables(ctx, view, source, *record, why); err != nil {
+			if err := a.rejectVariables(ctx, view, source, *record, why); err != nil {
 				return nil, err
 			}
 		}
@@ -60,9 +60,9 @@ func (a *accepter) updateRunning(ctx context.Context, view *store.View, source s
 	return results, nil
 }
 
-// declineVariables ends the wait for the variables of a stack that is no longer in git. For other stacks,
+// rejectVariables ends the wait for the variables of a stack that is no longer in git. For other stacks,
 // rendering the newest commit ends it.
-func (a *accepter) declineVariables(ctx context.Context, view *store.View, source swarm.Source, record swarm.StackRecord, why string) error {
+func (a *accepter) rejectVariables(ctx context.Context, view *store.View, source swarm.Source, record swarm.StackRecord, why string) error {
 	renamed := &swarm.Problem{Kind: swarm.ProblemWaiting, Text: "a later commit renames the stack; " + why, Superseded: true}
 	update := revisions.Update(record, record.Head, cmp.Or(record.Problem, renamed))
 	update.Head.Variables = view.Variables(source.ID, record.Name, false)
