@@ -77,7 +77,9 @@ func (a *accepter) checkHeld(ctx context.Context, held map[swarm.StackName]bool,
 		if manual.Held(record) { // neither the source's rules nor its suspension concern an apply
 			source, watched = swarm.Source{}, true
 		}
-		frozen := record.Suspended != "" || record.IsStopped() && !isLeaving(record) // a removal needs no start
+		// A removal needs no start, unless an earlier release has held it: an upgrade must not remove a stack.
+		removes := isLeaving(record) && waitsAfterAdmission(record)
+		frozen := record.Suspended != "" || record.IsStopped() && !removes
 		if !record.Held() || !watched || source.Suspended != "" || frozen {
 			controller.Report(ctx, string(name), nil)
 			continue
