@@ -161,7 +161,7 @@ func (s Stack) addMembers(g *Group, sv service) {
 		g.Members = append(g.Members, member)
 		if at := slices.Index(kept, slot); at < 0 {
 			g.leaving = append(g.leaving, member)
-		} else if at >= before {
+		} else if at >= before && !s.hasJoined(member) {
 			g.joining = append(g.joining, member)
 		}
 		if owner := cmp.Or(sv.next, sv.previous).Task.Beside(); owner != "" {
@@ -171,6 +171,18 @@ func (s Stack) addMembers(g *Group, sv service) {
 			g.Owners[member] = swarm.Replica{Service: swarm.NewServiceID(s.Record.Name, owner), Slot: slot}
 		}
 	}
+}
+
+// hasJoined reports whether a member has served, and has not been taken out of its group since. The others
+// count on it from then on, even while the rollout that added it goes on.
+func (s Stack) hasJoined(member swarm.Replica) bool {
+	var served swarm.Task
+	for _, task := range s.Tasks {
+		if task.Run == nil && task.Replica() == member && task.Status.Healthy.After(served.Status.Healthy) {
+			served = task
+		}
+	}
+	return !served.Status.Healthy.IsZero() && !Vacates(s.Record, served)
 }
 
 // slots returns the wanted slots of a service, and the other ones that still have a container. Like the
