@@ -14,6 +14,14 @@ func (s *situation) awaitsPromotion(sv *service) bool {
 	return a != nil && a.Weight > 0
 }
 
+// canaryStandsIn reports whether a replica can do without its old task before the promotion: its canary
+// serves, and another replica keeps serving the old version.
+func (s *situation) canaryStandsIn(st *replica, canary *task) bool {
+	servesOld := func(t *task) bool { return t.staying() && t.healthy() && t.Spec != canary.Spec }
+	return s.awaitsPromotion(st.service) && canary.healthy() &&
+		slices.ContainsFunc(st.service.replicas, func(other *replica) bool { return other.any(servesOld) })
+}
+
 // advanceCanary starts a canary's clock when it begins to serve, and promotes it when its time is
 // up. If the canary is interrupted, its successor gets the full duration.
 func (s *step) advanceCanary(sv *service, a *swarm.Analysis, tasks []*task) {

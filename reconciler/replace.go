@@ -55,11 +55,6 @@ func (s *changes) thin(st *replica, g target) {
 				s.push(t, swarm.DesiredStop)
 			}
 		}
-		for _, t := range st.tasks[:first] { // its move was under way when the rollout reached the replica
-			if t.holding() && t.unwelcome != "" && t.Spec == st.tasks[first].Spec {
-				s.evict(t)
-			}
-		}
 	}
 }
 
@@ -125,7 +120,7 @@ func (s *changes) exchange(st *replica, g target, keeper *task) {
 			if s.mayGo(st, t, keeper, first) {
 				s.moveOff(t, keeper)
 			}
-		case t.unwelcome == drained && s.stranded(st, t, keeper): // a rollout does not hold up a drain
+		case t.unwelcome == drained && (s.stranded(st, t, keeper) || s.canaryStandsIn(st, keeper)): // a rollout does not hold up a drain
 			s.evict(t)
 		case s.useless(st, t), s.replaces(st, t, keeper, first), s.mover(st, g) != nil:
 			if t.Status.State.Running() {
