@@ -104,6 +104,7 @@ func removalOf(records []swarm.StackRecord) *store.AcceptStacks {
 	for _, record := range records {
 		accept.Stacks = append(accept.Stacks, store.AcceptStack{
 			Name: record.Name, Path: record.Path, Head: swarm.Rendered{Revision: record.Head.Revision}, Removed: true, Version: record.Version,
+			Released: true, // without a source, no deployment window would ever open
 		})
 	}
 	return accept
