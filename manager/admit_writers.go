@@ -25,6 +25,9 @@ func (r *renderer) guardWriters(ctx context.Context, p *proposal) (err error) {
 					p.contested = append(p.contested, extraMounts(c.stack, c.healthy)...)
 				}
 				c.noteWriters(risks, refusal)
+				if refusal != nil { // the stacks that keep its rival from leaving must not wait for it in turn
+					c.problem.InUse = slices.ContainsFunc(p.keptStacks, func(k keptStack) bool { return k.record.Name == refusal.Rival })
+				}
 			}
 		}
 	}

@@ -57,6 +57,7 @@ type Question struct {
 type Refusal struct {
 	Service string // whose volumes cause it; empty if the change as a whole does
 	Text    string
+	Rival   swarm.StackName // that has the other writer, if Service is set
 }
 
 func (c Change) risk(code swarm.RiskCode, service, data, format string, args ...any) swarm.Risk {

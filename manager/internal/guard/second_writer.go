@@ -47,7 +47,7 @@ func (k Cluster) checkPair(c Change, w, other Writer) (risks []swarm.Risk, _ *Re
 		switch {
 		case !same:
 		case slices.Contains(w.Service.DataPaths(), mount.Target):
-			return nil, &Refusal{w.Service.Name, risk.Text + ", which corrupts a database; " + remedy}
+			return nil, &Refusal{w.Service.Name, risk.Text + ", which corrupts a database; " + remedy, other.Stack}
 		case c.Switch:
 			risks = append(risks, risk)
 		}
