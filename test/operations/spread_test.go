@@ -159,7 +159,8 @@ func (w *world) separate() {
 		set := sets[0]
 		name := cmp.Or(set[0].group(), set[0].service())
 		improved := func() bool { return len(w.peers()[name]) == len(set) && w.isWorse(set, w.peers()[name]) }
-		if slices.ContainsFunc(set, func(c container) bool { return c.dir != "" }) {
+		losesQuorum := set[0].group() != "" && len(set) < 3 // while a member moves, so only a command may do that
+		if losesQuorum || slices.ContainsFunc(set, func(c container) bool { return c.dir != "" }) {
 			for range len(w.status.Problems) + len(w.running) { // other warnings may come first, one for each member
 				if !improved() {
 					w.follow(set.stack())
