@@ -333,6 +333,9 @@ func (w *world) checkHarmlessCommit(stack string) {
 	harmless := w.inputs(alone, stack) == w.inputs(w.git, stack) && w.proven[stack] == w.inputs(w.previous, stack)
 	// Such a stack was only healthy because the service was scaled to zero.
 	unproven := w.variables[stack]["MODE"] == "crash" || w.variables[stack]["TAG"] == "bad" || strings.Contains(w.inputs(w.git, stack), "tag:bad")
+	unproven = unproven || w.moving == "bad" && slices.ContainsFunc(w.before.stack(stack).Services, func(s api.Service) bool {
+		return s.Replicas.Of == 0 && strings.HasSuffix(s.Image, ":moving")
+	})
 	repeats := problemKind(w.stack(stack)) == "quarantine" && w.isUnchanged(stack) // content that was rolled back before
 	if !harmless || !w.applies("base", w.skipInOutage(), w.before.skipUnlessAtRest(stack),
 		skipIf(unproven, "a broken service is scaled to zero"), skipIf(repeats, "the content was rolled back before")) {
