@@ -18,6 +18,7 @@ import (
 func (m *Manager) PurgeSource(ctx context.Context, id swarm.SourceID, dryRun bool, by string) (control.SourcePurge, error) {
 	view := m.store.View()
 	purge := purgeOf(view, id)
+	purge.Volumes = append(purge.Volumes, m.borrowedOrphans(ctx, view, id)...)
 	_, watched := view.Source(id)
 	if !watched && len(purge.Stacks)+len(purge.Variables)+len(purge.Tokens) == 0 {
 		return purge, fmt.Errorf("remove source %s: %w", id, sources.ErrNotWatched)
@@ -74,6 +75,21 @@ func purgeOf(view *store.View, id swarm.SourceID) (purge control.SourcePurge) {
 		}
 	}
 	return purge
+}
+
+// borrowedOrphans returns the volumes of removed stacks that a source's stacks mount. They expire once
+// nothing uses them.
+func (m *Manager) borrowedOrphans(ctx context.Context, view *store.View, id swarm.SourceID) (names []string) {
+	expires := func(v swarm.KeptVolume) bool { return v.Current() && !v.Asked }
+	for _, record := range stacksOf(view, id) {
+		stack, _ := m.renderer.deployed(ctx, view, record) // checkRemovable reports the error
+		for _, volume := range declaredVolumes(stack) {
+			if _, owned := view.Stack(view.VolumeOwner(volume)); !owned && slices.ContainsFunc(view.CopiesOf(volume), expires) {
+				names = append(names, view.VolumeName(volume).Shown())
+			}
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(names)))
 }
 
 // soleEnvironment returns a source's environment, or "" if it has none or shares it.
