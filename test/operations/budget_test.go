@@ -68,7 +68,9 @@ func (w *world) checkBudget() {
 		}
 		size := min(w.before.wanted(service), w.wanted(service))
 		rollout := w.stack(stackOf(service)).Rollout
-		undone := rollout != nil && (rollout.Phase == "rolled-back" || rollout.Phase == "rolling-back")
+		first := w.before.stack(stackOf(service)).Rollout
+		returned := first != nil && rollout != nil && rollout.ID > first.ID+1 // as a giver does, with another rollout
+		undone := returned || rollout != nil && (rollout.Phase == "rolled-back" || rollout.Phase == "rolling-back")
 		if inGit, err := strconv.Atoi(w.git.services()[name]["replicas"]); err == nil && undone && !w.isUnchanged(stackOf(service)) {
 			return min(size, inGit) // status no longer shows the size that the failed commit gave the group
 		}
