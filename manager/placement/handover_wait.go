@@ -96,8 +96,10 @@ func (h *handovers) awaitedReceivers(dropped, wanted []claim, next *swarm.Stack)
 	leftOver := except(dropped, h.wanted(h.stack.Record.Name, h.stack.Healthy))
 	dropped = slices.DeleteFunc(slices.Clone(dropped), func(c claim) bool {
 		_, stays := next.Service(c.service.Name())
-		_, existed := h.stack.Healthy.Service(c.service.Name())
-		return stays && existed && slices.Contains(leftOver, c) // a rollback would not keep it either
+		old, _ := h.stack.Healthy.Service(c.service.Name())
+		replicas, _ := h.stack.Record.ReplicasOf(&old)
+		// A rollback would not serve such a claim, and would thereby end the wait and resume the rollout.
+		return stays && (slices.Contains(leftOver, c) || replicas == 0 && !old.Mode.PerNode())
 	})
 	moves := h.outgoing(dropped...)
 	if c, revoked := h.revoked(dropped, wanted); revoked && len(moves) == 0 {
