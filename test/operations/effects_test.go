@@ -129,7 +129,11 @@ var effects = map[string]func(*world, *command) string{
 	},
 	"rollback": func(w *world, c *command) string {
 		before, now := w.before.stack(c.stack()), w.stack(c.stack())
-		return unless(!w.isUnchanged(c.stack()) || before.Rollout.Phase != now.Rollout.Phase || before.Accepted != now.Accepted || before.Stopped != nil || before.Suspended != "", "nothing happened")
+		rolled := !w.isUnchanged(c.stack()) || before.Rollout.Phase != now.Rollout.Phase
+		// Two versions of one commit, such as those before and after a pull, have the same revision.
+		withdrewImages := before.Sync == "rolled-back" && problemKind(before) == "" && problemKind(now) == "quarantine"
+		frozen := before.Stopped != nil || before.Suspended != ""
+		return unless(rolled || before.Accepted != now.Accepted || withdrewImages || frozen, "nothing happened")
 	},
 	"retry": awaitedSync, "stack expedite": awaitedSync,
 	"canary promote": func(w *world, c *command) string {
