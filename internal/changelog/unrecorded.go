@@ -19,7 +19,8 @@ func Unrecorded(before, after swarm.StackRecord, open []Part) (Kind, *Part) {
 	case after.Removing:
 		recovers := before.Rollout.Handover.Failed && !after.Rollout.Handover.Failed
 		begins := !before.Removing || recovers || resumes(before, after)
-		if part.Removes = true; begins && !covered(func(p Part) bool { return p.Removes }) {
+		returns := after.Problem != nil // Head is a later commit, which has the stack again
+		if part.Removes = true; begins && !returns && !covered(func(p Part) bool { return p.Removes }) {
 			return kindOfRemoval(after), part
 		}
 	case !same(after.Accepted, before.Accepted):
