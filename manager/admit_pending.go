@@ -70,7 +70,9 @@ func (r *renderer) supersededBy(ctx context.Context, p *proposal) (planSet, erro
 		if plan := pendingPlan(*record); record.Source == p.source.ID && p.stands(*record) {
 			plans[plan] = plans[plan] || altered[record.Name] || extendsFirst
 		}
-		if id := admissionOf(*record); needsNewApproval(*record) && !p.superseded[id] && p.changes(record.Problem.Hold.After) {
+		id := admissionOf(*record)
+		releasable := waitsAfterAdmission(*record) && id != "" && !p.superseded[id] && p.changes(record.Problem.Hold.After)
+		if releasable && r.needsNewApproval(ctx, *p, *record) {
 			plans[id] = true
 		}
 	}
@@ -89,10 +91,16 @@ func (r *renderer) supersededBy(ctx context.Context, p *proposal) (planSet, erro
 	return plans, nil
 }
 
-// needsNewApproval reports whether a held commit was approved to leave data behind, and the stack has since
-// returned to that data.
-func needsNewApproval(record swarm.StackRecord) bool {
-	return record.Held() && record.Applied == nil && record.Admission != nil && record.Admission.Revision == ""
+// needsNewApproval reports whether a stack has returned to data that the approval of its held commit does not cover.
+func (r *renderer) needsNewApproval(ctx context.Context, trial proposal, record swarm.StackRecord) bool {
+	if record.Admission.Revision == "" {
+		return true
+	}
+	if !isLeaving(record) || record.Rollout.Phase != swarm.PhaseRolledBack {
+		return false
+	}
+	err := r.askForRemovals(ctx, &trial, []swarm.StackRecord{record}, "") // the release reports an error
+	return err == nil && hasUnapprovedRisk(record, trial.asked[record.Name])
 }
 
 // changes reports whether a proposal touches or removes a stack.
