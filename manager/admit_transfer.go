@@ -240,11 +240,16 @@ func (p *proposal) predecessor(c *candidate) swarm.StackRecord {
 	return c.record
 }
 
-// unclaimed returns the promised volumes that have data, and that no candidate declares.
+// unclaimed returns the promised volumes that have data, and that neither a candidate nor an admitted commit takes.
 func (p *proposal) unclaimed(c *candidate) []swarm.VolumeID {
 	return slices.DeleteFunc(p.promised(c), func(id swarm.VolumeID) bool {
 		declares := func(other *candidate) bool { return ownership.Owns(other.stack, id) }
-		return slices.ContainsFunc(p.candidates, declares) || !hasData(p.view, id)
+		awaits := func(other swarm.StackRecord) bool {
+			untouched := other.Name != c.found.Name && other.Name != c.former && !p.changes(other.Name)
+			return untouched && (other.Held() || other.AwaitsBuild()) && slices.Contains(promisedTo(other), id)
+		}
+		claimed := slices.ContainsFunc(p.candidates, declares) || slices.ContainsFunc(p.view.Stacks(), awaits)
+		return claimed || !hasData(p.view, id)
 	})
 }
 
