@@ -287,7 +287,8 @@ func untouched(tree *gitsync.Tree, f gitsync.Found, record swarm.StackRecord) bo
 
 // sameInputs reports whether a tree has what a stack's newest commit was rendered from.
 func sameInputs(tree *gitsync.Tree, f gitsync.Found, record swarm.StackRecord) bool {
-	if record.Inputs.Digest == "" || record.Removing || record.VariablesPending {
+	inherits := record.Transfer != nil && record.Transfer.From != "" // its variables count as pending until the rename
+	if record.Inputs.Digest == "" || record.Removing || record.VariablesPending && !inherits {
 		return false
 	}
 	now, err := gitsync.InputsOf(tree, f, record.Inputs.Paths)
