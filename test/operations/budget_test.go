@@ -70,7 +70,7 @@ func (w *world) checkBudget() {
 		rollout := w.stack(stackOf(service)).Rollout
 		first := w.before.stack(stackOf(service)).Rollout
 		returned := first != nil && rollout != nil && rollout.ID > first.ID+1 // as a giver does, with another rollout
-		undone := returned || rollout != nil && slices.Contains(list("rolling-back, rolled-back, failed"), string(rollout.Phase))
+		undone := returned || rollout != nil && slices.Contains(list("rolling-back, rolled-back, failed"), rollout.Phase)
 		if inGit, err := strconv.Atoi(w.git.services()[name]["replicas"]); err == nil && undone && !w.isUnchanged(stackOf(service)) {
 			return min(size, inGit) // status no longer shows the size that the failed commit gave the group
 		}
