@@ -178,7 +178,10 @@ func (s *comparison) countDirty(of func(*service) bool) {
 // adopt follows a commit that changed nothing of the content.
 func (s *step) adopt() {
 	accepted := s.view.Record.Accepted
-	if accepted.Content == "" || accepted.Content != s.rollout.To.Content || accepted.Revision == s.rollout.To.Revision {
+	// A withdrawn rollout can resume before its commit is accepted again with variables that it does not use.
+	gainsVariables := accepted.Variables != "" && accepted.Variables != s.rollout.To.Variables
+	current := accepted.Revision == s.rollout.To.Revision && !gainsVariables
+	if accepted.Content == "" || accepted.Content != s.rollout.To.Content || current {
 		return
 	}
 
