@@ -174,7 +174,7 @@ func (s Stack) addMembers(g *Group, sv service) {
 }
 
 // hasJoined reports whether a member has served, and has not been taken out of its group since. The others
-// count on it from then on, even while the rollout that added it goes on.
+// depend on it from then on, even while the rollout that added it continues.
 func (s Stack) hasJoined(member swarm.Replica) bool {
 	var served swarm.Task
 	for _, task := range s.Tasks {

@@ -62,7 +62,8 @@ func (w wait) partOf(stack swarm.StackName) (changelog.Change, *changelog.Part) 
 
 func (w wait) judge(r swarm.StackRecord) (Outcome, bool) {
 	outcome, ended := w.judgeChange(r)
-	if gave := r.Leaves() || arrived(r) && r.Problem == nil; gave && !ended && !w.goal.Accepted {
+	gave := r.Leaves() || arrived(r) && r.Problem == nil
+	if gave && !ended && !w.goal.Accepted {
 		if receiver, _ := w.awaitedReceiver(r); changelog.OfRollout(receiver.Rollout).Outcome == changelog.Waiting {
 			return blockedMoveOutcome(string(r.Name)+": the move to "+string(receiver.Name), receiver.Rollout.Handover), true
 		}
