@@ -172,6 +172,7 @@ func describeNewerCopy(c control.NewerCopy, plan control.RestorePlan, now time.T
 	if c.Node == "" {
 		where = " off-site"
 	}
+	hasCurrent := slices.ContainsFunc(plan.Newer, func(c control.NewerCopy) bool { return c.Kind == "volume" && c.Reachable })
 	var what, advice string
 	switch c.Kind {
 	case "volume":
@@ -180,11 +181,14 @@ func describeNewerCopy(c control.NewerCopy, plan control.RestorePlan, now time.T
 		what, advice = fmt.Sprintf("backup %s from %s%s", c.Backup, age, where), "to restore it, pass --backup "+c.Backup
 	case "standby":
 		what, advice = "the standby copy from "+age+where, "to use it, run `gitswarm volume failover "+source+"`"
-		if slices.ContainsFunc(plan.Newer, func(c control.NewerCopy) bool { return c.Kind == "volume" && c.Reachable }) {
+		if hasCurrent {
 			advice = "the next sync replaces it with the restored data"
 		}
 	case "moved":
 		what, advice = "the copy that a move left "+age+where, "to use it, run `gitswarm volume adopt "+source+" --node "+c.Node+"`"
+		if hasCurrent { // an adoption is refused while that is intact
+			advice = "the current data is newer"
+		}
 	default:
 		what, advice = "a copy of unknown age"+where, "to use it, run `gitswarm volume adopt "+source+" --node "+c.Node+"`"
 	}

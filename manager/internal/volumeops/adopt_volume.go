@@ -13,16 +13,11 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-var errAdopted = errors.New("the volume already uses these files")
-
 // AdoptVolume makes the files found on the given node the volume's data, even if the cluster
 // expected different files or has no record of them. If this releases a copy on another node,
 // AdoptVolume returns that node.
 func (c *Controller) AdoptVolume(ctx context.Context, id swarm.VolumeID, node swarm.NodeID, by string) (swarm.NodeID, error) {
 	displaced, err := c.displacedBy(c.store.View(), id, node)
-	if errors.Is(err, errAdopted) { // abandoning a moved volume returns to its old copy
-		return "", nil
-	}
 	if err == nil {
 		err = c.state.Propose(ctx, store.Command{By: by, AdoptVolume: &store.AdoptVolume{Volume: id, Node: node, Instead: displaced}})
 	}
@@ -60,7 +55,7 @@ func (c *Controller) displacedBy(view *store.View, id swarm.VolumeID, node swarm
 	}
 	if own := slices.IndexFunc(kept, func(v swarm.KeptVolume) bool { return v.Node == node }); own >= 0 {
 		if kept[own].Fault == "" {
-			return "", errAdopted
+			return "", fmt.Errorf("the volume already uses the files on %s", state.Hostname(view, node))
 		}
 		return "", nil
 	}
