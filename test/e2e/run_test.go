@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -80,7 +81,11 @@ func TestCronJobRunsOnSchedule(t *testing.T) {
 	// The slot is not taken back in between, because the manual run must be early in the minute.
 	onMachine.releaseWhile(func() {
 		pause(t, time.Until(due))
-		w.until("the scheduled run has failed", func() bool { return strings.Contains(w.run(0, "status", "shop"), "exited 3") })
+		// An earlier run may have failed too, if a minute began during the deployment.
+		hasFailed := func(k task) bool { return k.Service == "shop/tidy" && k.State == "failed" && !k.Created.Before(due) }
+		w.until("the scheduled run has failed", func() bool {
+			return slices.ContainsFunc(w.tasks("shop"), hasFailed) && strings.Contains(w.run(0, "status", "shop"), "exited 3")
+		})
 		expect(t, "the status", w.run(0, "status"), "cron job tidy failed: exited 3", "gitswarm logs shop/tidy", "1/1 stacks healthy")
 		expect(t, "ps", w.run(0, "ps", "shop/tidy"), "shop/tidy.run.", "failed", "next run in")
 		expect(t, "events", w.run(0, "events"), "failed: exited 3")
