@@ -9,6 +9,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/singlewriter"
 	"github.com/gitswarm/gitswarm/manager/internal/guard"
 	"github.com/gitswarm/gitswarm/manager/internal/joint"
+	"github.com/gitswarm/gitswarm/manager/internal/manual"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/reconciler"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -169,11 +170,13 @@ func (h *handovers) laggingSource() swarm.SourceID {
 func (h *handovers) unreadablePeer() (swarm.StackRecord, bool) {
 	own := h.stack.Record
 	changes := h.view.OpenChanges(own.Name)
+	// An apply postpones a removal, so the commit that renamed the stack may be any earlier one.
+	postponed := own.Removing && own.Accepted.Revision.Branch() == manual.AppliedRef && own.Applied == nil
 	for other := range h.view.EachStack() {
 		if other.Head.Content != "" || other.Problem == nil || !h.isPeer(other) || h.takesNothing(other) {
 			continue
 		}
-		involved := other.Name == own.Rollout.Handover.Peer
+		involved := other.Name == own.Rollout.Handover.Peer || postponed && other.Accepted.Content == ""
 		for _, change := range changes {
 			part := change.Part(other.Name)
 			involved = involved || part != nil && !part.Removes
