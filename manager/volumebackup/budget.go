@@ -38,8 +38,14 @@ func (t *term) checkBudget(ctx context.Context, view *store.View, volume swarm.V
 				"run them on different nodes, or run `gitswarm stop %s` first",
 				memberName(members[0]), memberName(members[1]), group.Name, hostname(view, node), stack.Record.Name)
 		}
-		if len(members) == 1 && t.backsUpMember(view, stack, group) {
+		if len(members) == 0 {
+			continue
+		}
+		if t.backsUpMember(view, stack, group) {
 			return transientError{errTurn}
+		}
+		if blocker, found := unsettledMember(view, stack, group, users); found {
+			return transientError{&disruption.BlockedError{Group: group.Name, Member: members[0], Blocker: blocker}}
 		}
 	}
 	if err := disruption.Check(ctx, view, t.contents, users); err != nil {
@@ -55,6 +61,19 @@ func serving(view *store.View, group quorum.Group, tasks []swarm.Task) []swarm.R
 			return quorum.Serves(task, disruption.Up(view)) && (task.Replica() == member || task.Replica() == group.Owners[member])
 		})
 	})
+}
+
+// unsettledMember returns an unavailable member that shares the users' copy or has no node. The budget ignores
+// such a member if it joins or moves, because it may be waiting for the operation. It never waits for a backup.
+func unsettledMember(view *store.View, stack quorum.Stack, group quorum.Group, users []swarm.Task) (swarm.Replica, bool) {
+	for _, member := range group.Unavailable(stack.Tasks, disruption.Up(view)) {
+		isMember := func(t swarm.Task) bool { return t.Run == nil && t.Replica() == member && t.Status.State.Live() }
+		unplaced := func(t swarm.Task) bool { return isMember(t) && t.Node == "" }
+		if slices.ContainsFunc(users, isMember) || slices.ContainsFunc(stack.Tasks, unplaced) {
+			return member, true
+		}
+	}
+	return swarm.Replica{}, false
 }
 
 func memberName(member swarm.Replica) string {
