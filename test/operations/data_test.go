@@ -289,7 +289,9 @@ func (w *world) writeRow(c container) {
 		l = &ledger{service: c.service(), volume: c.volume, confirmed: w.data.consents[c.place()]}
 		w.data.ledgers[c.identity()] = l
 	}
-	l.rows, w.data.authors[row] = append(l.rows, row), c
+	if w.data.authors[row] = c; l.service == c.service() { // the ledger may be that of a stopped namesake
+		l.rows = append(l.rows, row)
+	}
 	if !strings.HasPrefix(c.volume, "/") {
 		w.data.contents[c.files()] = c.rows()
 	}
