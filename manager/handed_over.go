@@ -35,22 +35,15 @@ func (s *clusterState) isRetired(ctx context.Context, view *store.View, record s
 // cannot be read, the owner is assumed to write the volume.
 func (s *clusterState) takeoverFailed(ctx context.Context, view *store.View, id swarm.VolumeID) bool {
 	owner, _ := view.Stack(view.VolumeOwner(id))
-	if owner.Rollout.Phase != swarm.PhaseRolledBack || mayBegin(owner) || !isRolloutRecorded(view, owner) {
+	if owner.Rollout.Phase != swarm.PhaseRolledBack || mayBegin(owner) {
 		return false
+	}
+	if !changelog.RecordedBy(view.ChangesUnder(changelog.KeyOf(owner)), owner.Rollout.Over) {
+		return false // a failure under an earlier release must not start a writer at the upgrade
 	}
 	accepted, errAccepted := s.content(ctx, owner.Accepted.Content)
 	healthy, errHealthy := s.content(ctx, owner.Healthy.Content)
 	return errAccepted == nil && errHealthy == nil && ownership.Owns(accepted, id) && !guard.Writes(healthy, string(id))
-}
-
-// isRolloutRecorded is false for a rollout of an earlier release, whose failure must not start a writer at the upgrade.
-func isRolloutRecorded(view *store.View, record swarm.StackRecord) bool {
-	for change := range view.ChangesUnder(changelog.KeyOf(record)) {
-		if !change.Began.After(record.Rollout.Over) {
-			return true
-		}
-	}
-	return false
 }
 
 func isTaskOf(task swarm.Task, service *swarm.Service) bool {

@@ -1,7 +1,9 @@
 package changelog
 
 import (
+	"iter"
 	"slices"
+	"time"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -71,4 +73,14 @@ func kindOfRemoval(stack swarm.StackRecord) Kind {
 		return Remove
 	}
 	return Commit
+}
+
+// RecordedBy reports whether a stack's changes were already being recorded at a time. Earlier releases record none.
+func RecordedBy(changes iter.Seq[*Change], at time.Time) bool {
+	for change := range changes {
+		if !change.Began.After(at) {
+			return true
+		}
+	}
+	return false
 }

@@ -74,19 +74,9 @@ func (w wait) unrelated() func(swarm.StackRecord) bool {
 // from before an upgrade has only the stacks that were still waiting.
 func (w wait) predatesRecord(r swarm.StackRecord, commit changelog.Change) bool {
 	earlier := func(to swarm.Rendered, at time.Time) bool {
-		return to.Revision == commit.Revision && at.Before(commit.Began) && !w.hadRecords(r, at)
+		return to.Revision == commit.Revision && at.Before(commit.Began) && !changelog.RecordedBy(w.Changes.ChangesUnder(changelog.KeyOf(r)), at)
 	}
 	blocked := r.Problem != nil && earlier(r.Head, r.Problem.Since)
 	ended := slices.ContainsFunc(r.History, func(e swarm.Ended) bool { return earlier(e.To, e.Began) })
 	return blocked || ended || earlier(r.Rollout.To, r.Rollout.Began)
-}
-
-// hadRecords reports whether a stack's changes were already being recorded at the given time.
-func (w wait) hadRecords(r swarm.StackRecord, at time.Time) bool {
-	for change := range w.Changes.ChangesUnder(changelog.KeyOf(r)) {
-		if !change.Began.After(at) {
-			return true
-		}
-	}
-	return false
 }
