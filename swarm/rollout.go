@@ -104,7 +104,7 @@ type Problem struct {
 
 	Risks []Risk `cbor:"360,keyasint,omitempty" json:",omitempty"` // for ProblemApproval
 
-	InUse bool `cbor:"-" json:"-"` // the commit removes a network that other stacks use; not stored
+	InUse bool `cbor:"-" json:"-"` // the commit waits until other stacks stop using a network or volume; not stored
 
 	// Promised are the volumes that other stacks have given up for an earlier commit of this stack, which was
 	// admitted and never deployed. Each blocked commit passes them on to the next.
