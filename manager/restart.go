@@ -55,11 +55,14 @@ func (m *Manager) renew(ctx context.Context, name swarm.StackName, renewal build
 	}
 	failedBefore := slices.ContainsFunc(record.Quarantine, func(q swarm.Quarantined) bool { return q.Content == head.Content })
 	rolledBack := revisions.Base(record).Revision != head.Revision && record.Rollout.Phase != swarm.PhasePaused
+	isNewest := record.Head.Revision == head.Revision && record.Head.Variables == head.Variables && !record.Head.Unbuilt
 	switch {
 	case head.Unbuilt:
 		return m.redeployUnbuilt(ctx, record, head, by)
 	case failedBefore && rolledBack:
 		return m.redeployBase(ctx, record, renewal, by)
+	case failedBefore && !isNewest && record.Head.Content != head.Content: // a retry would deploy the later commit
+		return imagesFailedBefore(name)
 	}
 	cause := &changelog.Request{Summary: "update the images of " + cmp.Or(strings.Join(renewal.Services, ", "), "all services")}
 	err = m.admit(ctx, store.Command{By: by, Change: cause, Operate: &store.Operate{Stack: name, Accept: &head}})
@@ -70,7 +73,7 @@ func (m *Manager) renew(ctx context.Context, name swarm.StackName, renewal build
 	if err != nil || !failedBefore {
 		return err
 	}
-	if record, _ = m.store.View().Stack(name); record.Head.Content != head.Content {
+	if record, _ = m.store.View().Stack(name); record.Head.Content != head.Content { // a commit has arrived
 		return imagesFailedBefore(name)
 	}
 	_, err = m.switchRevision(ctx, record, control.Switch{Retry: true}, "", by) // the user asks for these images again

@@ -39,12 +39,16 @@ func (s Snapshot) movedTags(content *swarm.Stack) (moved []string) {
 	return moved
 }
 
-// newestImagesFailed reports whether the commit that runs was already rolled back with the images
-// that a pull would bring.
+// newestImagesFailed reports whether the commit that runs, or another with the same content, was already
+// rolled back with the images that a pull would bring.
 func (s Snapshot) newestImagesFailed(r swarm.StackRecord) bool {
 	target := Target(r)
 	return slices.ContainsFunc(r.History, func(ended swarm.Ended) bool {
-		if ended.To.Revision != target.Revision || ended.To.Variables != target.Variables || !quarantined(r, ended.To) {
+		sameCommit := func(as swarm.Rendered) bool {
+			return as.Revision == ended.To.Revision && as.Variables == ended.To.Variables
+		}
+		hadSameContent := func(e swarm.Ended) bool { return e.To.Content == target.Content && sameCommit(e.To) }
+		if !quarantined(r, ended.To) || !sameCommit(target) && !slices.ContainsFunc(r.History, hadSameContent) {
 			return false
 		}
 		content, known := s.ContentOf(ended.To)
