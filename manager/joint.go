@@ -49,6 +49,14 @@ func (r *renderer) jointContents(ctx context.Context, record swarm.StackRecord) 
 	return c, err
 }
 
+// hasCanary returns joint.Part.Canary.
+func (c jointContents) hasCanary() bool {
+	return c.next != nil && slices.ContainsFunc(c.next.Services, func(service swarm.Service) bool {
+		old, existed := c.healthy.Service(service.Name)
+		return existed && old.Spec != service.Spec && service.Canary.Weight > 0
+	})
+}
+
 // joints follows the stacks that have a swarm.Joint during one leader term.
 type joints struct {
 	*renderer
@@ -146,6 +154,7 @@ func (r *jointRound) part(record swarm.StackRecord, opens windowCache) *joint.Pa
 		StackRecord: record, Gives: joint.Given(c.from, c.next), Takes: joint.Taken(c.healthy, c.next),
 		Runs: len(joint.Taken(c.healthy, c.base)) > 0 || !record.Rollout.Phase.Ended(),
 		Idle: isIdle(r.view, record, c.healthy), Stopped: record.Accepted.Content == record.Healthy.Content,
+		Canary: c.hasCanary(),
 	}
 	p.Gave = slices.ContainsFunc(joint.Given(c.from, c.base), func(item joint.Item) bool { return slices.Contains(p.Gives, item) })
 	if record.Removing {

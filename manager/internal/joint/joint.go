@@ -85,6 +85,7 @@ type round struct {
 	unpulled map[scope]laggard // likewise
 	active   map[scope]bool    // a part waits or may return
 	withheld map[scope]bool    // a giver still has the item, and is not about to give it up
+	canaries map[scope]*Part   // a giver that keeps the item until its canary is promoted
 	verdicts map[swarm.StackName]*Verdict
 }
 
@@ -94,6 +95,7 @@ func Decide(parts []*Part, cluster Cluster) map[swarm.StackName]*Verdict {
 		cluster: cluster, parts: map[swarm.StackName]*Part{}, members: map[scope][]*Part{},
 		laggards: map[scope]laggard{}, unplaced: map[scope]laggard{}, active: map[scope]bool{},
 		unpulled: map[scope]laggard{}, withheld: map[scope]bool{}, verdicts: map[swarm.StackName]*Verdict{},
+		canaries: map[scope]*Part{},
 	}
 	for _, p := range parts {
 		r.add(p)
@@ -135,6 +137,11 @@ func (r *round) add(p *Part) {
 		r.laggards[s] = r.laggards[s].worse(laggard{readiness, p.Name, state})
 		if p.Frozen() && s.item != (Item{}) {
 			r.laggards[s] = r.laggards[s].worse(laggard{Blocked, p.Name, "is suspended or stopped"})
+		}
+	}
+	if p.Canary && readiness == Prepared {
+		for _, s := range p.scopes(onlyData(p.Gives)...) {
+			r.canaries[s] = p
 		}
 	}
 	if len(p.Gives) > 0 && (waits || readiness == Failed) {
@@ -185,7 +192,34 @@ func (r *round) awaited(p *Part) laggard {
 	for _, s := range scopes {
 		worst = worst.worse(r.pull(s))
 	}
-	return worst
+	return worst.worse(r.earlierCanary(p))
+}
+
+// earlierCanary returns another giver whose canary delays the receiver of a part's data. That data would have
+// no writer in the meantime. A giver that may in turn be waiting for the part does not count.
+func (r *round) earlierCanary(giver *Part) laggard {
+	if len(r.canaries) == 0 || giver.Canary {
+		return laggard{}
+	}
+	for _, given := range giver.scopes(onlyData(giver.Gives)...) {
+		for _, receiver := range r.members[given] {
+			for _, taken := range receiver.scopes(receiver.Takes...) {
+				if other := r.canaries[taken]; other != nil && r.isIndependent(other) {
+					return laggard{Stuck, other.Name, "must finish its canary first"}
+				}
+			}
+		}
+	}
+	return laggard{}
+}
+
+// isIndependent reports whether a part can finish while the other givers stay as they are.
+func (r *round) isIndependent(p *Part) bool {
+	return len(p.After) == 0 && p.Rollout.Handover.Peer == "" && !r.needsGiver(p)
+}
+
+func onlyData(items []Item) []Item {
+	return slices.DeleteFunc(slices.Clone(items), func(item Item) bool { return item.Data == "" })
 }
 
 // pull returns a part whose images are not yet on the nodes with its data.
@@ -252,7 +286,7 @@ func (l laggard) hold(waiting swarm.StackName) *swarm.Problem {
 
 // needsGiver reports whether a part cannot begin while the givers of its commits stay as they are.
 func (r *round) needsGiver(p *Part) bool {
-	data := slices.DeleteFunc(slices.Clone(p.Takes), func(item Item) bool { return item.Data == "" })
+	data := onlyData(p.Takes)
 	return anyOf(r.withheld, p.scopes(data...)) || anyOf(r.withheld, p.scopes(Item{})) && r.cluster.Preflight(p).FailsNow
 }
 

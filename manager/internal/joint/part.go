@@ -145,6 +145,8 @@ type Part struct {
 	Gave bool // its accepted revision lacks something of Gives
 	Runs bool // it has or is about to have containers for what it takes
 
+	Canary bool // its newest commit updates a service that has a canary
+
 	Keeps bool // its rollback has failed, and left a writer that only a completed rollback stops
 
 	Stopped bool // what it gave no longer runs
