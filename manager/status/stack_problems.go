@@ -186,7 +186,7 @@ func headProblem(r swarm.StackRecord, stack Stack) (Problem, bool) {
 	case swarm.ProblemHeld, swarm.ProblemApproval, swarm.ProblemWaiting:
 		return waitProblem(r), true
 	case swarm.ProblemApplied:
-		if r.Applied != nil {
+		if r.Applied != nil && !stack.Detached { // a detached stack has no commit to resume with
 			return Problem{Code: codeStackSuspended, Text: heldBack(r), Command: r.EndHold()}, true
 		}
 	}
@@ -196,7 +196,7 @@ func headProblem(r swarm.StackRecord, stack Stack) (Problem, bool) {
 // withAppliedProblem adds that a stack does not follow git, if a failure or a refusal would hide that. No
 // commit may come to replace those, because git may no longer have the stack.
 func withAppliedProblem(found []Problem, r swarm.StackRecord, stack Stack) []Problem {
-	applied := r.Applied != nil && !r.Applied.Local()
+	applied := r.Applied != nil && !r.Applied.Local() && !stack.Detached
 	hidden := slices.Contains([]Sync{RolledBack, Failed, Paused, Refused}, stack.Sync)
 	if !applied || !hidden || slices.ContainsFunc(found, func(p Problem) bool { return p.Code == codeStackSuspended }) {
 		return found
