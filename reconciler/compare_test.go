@@ -3,6 +3,8 @@ package reconciler
 import (
 	"strings"
 	"testing"
+
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 func TestCompareIgnoresOrderForcedByVolume(t *testing.T) {
@@ -13,5 +15,13 @@ func TestCompareIgnoresOrderForcedByVolume(t *testing.T) {
 	first, next = parseStack(t, "db image=db:1"), parseStack(t, "db image=db:1 order=start-first")
 	if got := strings.Join(Compare(first, next), ""); !strings.HasPrefix(got, "db: ") {
 		t.Errorf("without a volume: Compare = %q, want a difference in db", got)
+	}
+}
+
+func TestCompareIgnoresInheritedRollbackOrder(t *testing.T) {
+	released, now := parseStack(t, "web image=web:1 order=start-first"), parseStack(t, "web image=web:1 order=start-first")
+	released.Services[0].Rollback.Order, now.Services[0].Rollback.Order = swarm.StopFirst, swarm.StartFirst
+	if got := Compare(released, now); len(got) != 0 {
+		t.Errorf("Compare = %q, want no differences", got)
 	}
 }

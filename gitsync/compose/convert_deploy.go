@@ -34,6 +34,9 @@ func (c *conversion) deploy(service *swarm.Service, from types.ServiceConfig) {
 	c.restart(service, from, deploy.RestartPolicy)
 	service.Update = c.policy(from.Name, "deploy.update_config", deploy.UpdateConfig, swarm.FailureRollback)
 	service.Rollback = c.policy(from.Name, "deploy.rollback_config", deploy.RollbackConfig, swarm.FailurePause)
+	if service.Update.Order == swarm.StartFirst && !c.hasKey(from.Name, "deploy.rollback_config.order") {
+		service.Rollback.Order = swarm.StartFirst // otherwise another service's failure would take this one down
+	}
 	if service.Rollback.OnFailure == swarm.FailureRollback {
 		c.warnKey(from.Name, "deploy.rollback_config.failure_action", "a rollback cannot be rolled back; using pause instead")
 		service.Rollback.OnFailure = swarm.FailurePause

@@ -142,8 +142,7 @@ func webKeys(s service, keys object) {
 	if !s.has("web") {
 		return
 	}
-	order, deploy := object{"monitor": "100ms", "order": "start-first"}, keys["deploy"].(object)
-	deploy["update_config"], deploy["rollback_config"] = order, order
+	keys["deploy"].(object)["update_config"] = object{"monitor": "100ms", "order": "start-first"}
 	keys["environment"].(object)["WEB"] = "on"
 	if s.has("domain") {
 		host := "http://" + s["domain"] + suffix + domainSuffix

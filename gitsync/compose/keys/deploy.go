@@ -37,8 +37,8 @@ func deployKeys() []Row {
 	}
 	keys = append(keys, gpuKeys("services.*.deploy.resources.reservations.devices", "same as gpus:")...)
 	keys = append(keys, gpuKeys("services.*.gpus", "all, a number, or a list with one request; see [GPUs](#gpus)")...)
-	keys = append(keys, rolloutKeys("services.*.deploy.update_config", "rollback")...)
-	return append(keys, rolloutKeys("services.*.deploy.rollback_config", "pause")...)
+	keys = append(keys, rolloutKeys("services.*.deploy.update_config", "rollback", "stop-first")...)
+	return append(keys, rolloutKeys("services.*.deploy.rollback_config", "pause", "that of update_config")...)
 }
 
 func gpuKeys(prefix, text string) []Row {
@@ -52,7 +52,7 @@ func gpuKeys(prefix, text string) []Row {
 	}
 }
 
-func rolloutKeys(prefix, action string) []Row {
+func rolloutKeys(prefix, action, order string) []Row {
 	return []Row{
 		honoured(prefix, ""),
 		honoured(prefix+".parallelism", "default: 1; 0 replaces all tasks at once"),
@@ -60,6 +60,6 @@ func rolloutKeys(prefix, action string) []Row {
 		honoured(prefix+".failure_action", "pause, continue or rollback; "+action+" by default"),
 		honoured(prefix+".monitor", "default: 5 s"),
 		honoured(prefix+".max_failure_ratio", "default: 0"),
-		honoured(prefix+".order", "default: stop-first. With start-first, the old replica stops once the new one has been healthy for the monitor period. The old replica still stops first if no node has capacity for both, or if [both would write the same files](../guides/volumes.md#single-writer-volumes). A new replica without a health check receives connections once the old one stops. If a new replica fails and the rollout continues (failure_action: continue, max_failure_ratio), the old one keeps running until a new one has been healthy for the monitor period. The old and new tasks of a job never run at the same time"),
+		honoured(prefix+".order", "default: "+order+". With start-first, the old replica stops once the new one has been healthy for the monitor period. The old replica still stops first if no node has capacity for both, or if [both would write the same files](../guides/volumes.md#single-writer-volumes). A new replica without a health check receives connections once the old one stops. If a new replica fails and the rollout continues (failure_action: continue, max_failure_ratio), the old one keeps running until a new one has been healthy for the monitor period. The old and new tasks of a job never run at the same time"),
 	}
 }
