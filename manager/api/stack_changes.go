@@ -126,6 +126,7 @@ func (s *Server) newerImagesHint(ctx context.Context, stack swarm.StackName) str
 
 func (s *Server) rollback(ctx context.Context, in *onStack[rollbackBody]) (*body[Done], error) {
 	var to swarm.Revision
+	before, _ := s.View().Stack(swarm.StackName(in.Stack))
 	done, err := s.applyToStack(ctx, in.Stack, nil, "", func(stack swarm.StackName) error {
 		request, err := s.rollbackRequest(ctx, stack, in.Body.To)
 		switch {
@@ -143,7 +144,8 @@ func (s *Server) rollback(ctx context.Context, in *onStack[rollbackBody]) (*body
 	done.Body.Revision = string(to)
 	done.Body.Text = fmt.Sprintf("rolling back %s to %s; the newer version of the stack is quarantined", in.Stack, to.Short())
 	record, _ := s.View().Stack(swarm.StackName(in.Stack))
-	done.Body.Warnings = append(rollbackWarnings(record), s.outdatedWarnings(ctx, record)...)
+	done.Body.Warnings = slices.Concat(rollbackWarnings(record), s.outdatedWarnings(ctx, record),
+		s.effectWarnings(ctx, before.Healthy, record))
 	for _, warning := range done.Body.Warnings {
 		done.Body.Text += "\nwarning: " + warning
 	}
