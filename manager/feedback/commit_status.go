@@ -173,6 +173,8 @@ func unchangedText(view *store.View, result changelog.Change) (text string, open
 		}
 		but := fmt.Sprintf("no stacks changed, but %s from %s ", stack.Name, revision.Short())
 		switch part := results[revision].Part(stack.Name); {
+		case stack.Applied != nil:
+			return but + "is not deployed: other content was applied", false
 		case part == nil && stack.Head.Content != stack.Healthy.Content: // older than the recent changes
 			return but + "is not deployed", false
 		case rolledBackManually(stack, revision):

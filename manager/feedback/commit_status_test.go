@@ -210,3 +210,17 @@ func TestUnchangedCommitMentionsAManualRollbackUntilItIsRetried(t *testing.T) {
 		h.wantShown(readme, unchanged)
 	})
 }
+
+func TestUnchangedCommitMentionsAppliedContent(t *testing.T) {
+	run(t, func(t *testing.T, h *harness) {
+		first := h.push(withStatus, "shop")
+		h.report()
+		h.finishRollout("shop", swarm.PhaseHealthy)
+		hotfix := swarm.Rendered{Revision: swarm.NewRevision("applied", "a"), Content: "hotfix"}
+		apply := store.AcceptStack{Name: "shop", Head: hotfix, Applied: &swarm.Applied{By: "root", Reason: "urgent"}}
+		h.propose(h.Store.Recorded(store.Command{AcceptStacks: &store.AcceptStacks{Stacks: []store.AcceptStack{apply}}}))
+		h.finishRollout("shop", swarm.PhaseHealthy)
+		want := "no stacks changed, but shop from " + first.Short() + " is not deployed: other content was applied"
+		h.wantShown(h.push(withStatus), "gitswarm success: c-3: "+want)
+	})
+}
