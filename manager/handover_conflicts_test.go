@@ -138,3 +138,30 @@ func TestADatabaseStartsInAStackWhoseDomainCannotMove(t *testing.T) {
 	s.databaseRunsIn("data", "data")
 	s.siteIsAt("data/app")
 }
+
+func TestASiteStaysUntilTheRemovalOfItsFailedReceiverIsApproved(t *testing.T) {
+	s, side := handoverSite(t), frontend("side", "0s", 0)
+	s.withAgentPaused(func() {
+		s.pushMove(map[string]string{
+			"shop/compose.yaml": frontends(frontend("web", "0s", 0), side),
+			"next/compose.yaml": frontends(frontend("web", "1h", 1)+"    hostname: broken\n    volumes: [data:/data]\n") +
+				"volumes: {data: {}}\n",
+		})
+		stack, err := s.manager.content(t.Context(), s.record("next").Head.Content)
+		must(t, err)
+		s.crashing = stack.Services[0].Spec
+	})
+	s.untilMoveFailed()
+	s.push(map[string]string{"next/compose.yaml": ""})
+	s.synced()
+	plan, view := pendingPlan(s.record("next")), s.config.Store.View()
+	giver, _, err := s.manager.viewStack(t.Context(), view, "shop")
+	must(t, err)
+	waits, err := s.manager.placer.Handovers(view, giver)
+	if got := serverOfSite(view); plan == "" || got != "shop/web" || !waits.Failed {
+		t.Fatalf("plan %q is pending, %q has the site, and the giver waits for %+v (%v)", plan, got, waits.Handover, err)
+	}
+
+	s.approve(plan)
+	s.until("the giver has dropped the site", func(v *store.View) bool { return serverOfSite(v) == "" })
+}

@@ -218,10 +218,13 @@ func (h *handovers) outgoing(dropped ...claim) (all []move) {
 	return all
 }
 
-// takesNothing reports whether a stack is being removed, or has failed and then left git.
+// takesNothing reports whether a stack is being removed, or has failed and then left git. A removal that
+// awaits approval does not count, because the giver would drop its claims without that approval.
 func (h *handovers) takesNothing(r *swarm.StackRecord) bool {
 	removes := func(change changelog.Change) bool { return change.Part(r.Name).Removes }
-	return r.Removing || r.Head.Content == "" && rolloutFailed(*r) && slices.ContainsFunc(h.view.OpenChanges(r.Name), removes)
+	unapproved := r.Problem != nil && r.Problem.Kind == swarm.ProblemApproval
+	abandoned := r.Head.Content == "" && rolloutFailed(*r) && !unapproved
+	return r.Removing || abandoned && slices.ContainsFunc(h.view.OpenChanges(r.Name), removes)
 }
 
 // gives reports whether a content of the giver's stack does without the claim, in all of its services.
