@@ -5,6 +5,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 func TestRollbackToRolloutTellsVariablesApart(t *testing.T) {
@@ -19,6 +20,31 @@ func TestRollbackToRolloutTellsVariablesApart(t *testing.T) {
 		must(t, err)
 		s.runsWithPassword(password)
 	}
+}
+
+func TestRollbackDuringASuspensionLeavesTheVersionThatServes(t *testing.T) {
+	s := newSite(t)
+	deploy := func(tag string) swarm.Revision {
+		s.image(tag)
+		s.push(map[string]string{"shop/compose.yaml": web(tag, "")})
+		s.synced()
+		return s.record("shop").Head.Revision
+	}
+	first := deploy("1")
+	s.healthy("shop")
+	deploy("2")
+	s.healthy("shop")
+	must(t, s.manager.Suspend(t.Context(), "shop", "sale", "ana"))
+	deploy("3")
+
+	if to, err := s.manager.Rollback(t.Context(), "shop", "", "ana"); to != first {
+		t.Fatalf("the rollback leads to %s (%v), want %s", to, err, first)
+	}
+	must(t, s.manager.Resume(t.Context(), "shop", "ana"))
+	s.until("the first version runs", func(v *store.View) bool {
+		record, _ := v.Stack("shop")
+		return record.Healthy.Revision == first
+	})
 }
 
 func TestRollbackToRolloutCanBeApproved(t *testing.T) {

@@ -143,12 +143,23 @@ func rolloutTarget(record swarm.StackRecord, id uint64) (swarm.Rendered, error) 
 		"external secrets, which a rollback does not restore; use `gitswarm secret set` for those")
 }
 
+// awaitsResume reports whether a suspension has kept a stack's newest commit from starting. The revision
+// to roll back from is then the one that serves.
+func awaitsResume(record swarm.StackRecord) bool {
+	atRest := record.Rollout.Phase == swarm.PhaseHealthy && record.Rollout.To.Content == record.Healthy.Content
+	return record.Suspended != "" && atRest && record.Accepted.Content == record.Head.Content
+}
+
 func rollbackTarget(record swarm.StackRecord, to swarm.Revision) (swarm.Rendered, error) {
-	if to == "" && record.Healthy.Content != "" && record.Healthy.Content != record.Accepted.Content {
+	current := record.Accepted.Content
+	if awaitsResume(record) {
+		current = record.Healthy.Content
+	}
+	if to == "" && record.Healthy.Content != "" && record.Healthy.Content != current {
 		return record.Healthy, nil
 	}
 	for _, ended := range record.History {
-		wanted := ended.To.Revision == to || to == "" && ended.Phase == swarm.PhaseHealthy
+		wanted := ended.To.Revision == to || to == "" && ended.Phase == swarm.PhaseHealthy && ended.To.Content != current
 		// A commit may have been rolled out again with variables that failed.
 		wanted = wanted && (ended.Phase == swarm.PhaseHealthy || !slices.ContainsFunc(record.History, func(e swarm.Ended) bool {
 			return e.Phase == swarm.PhaseHealthy && e.To.Revision == to && e.To.Variables != ended.To.Variables
