@@ -73,6 +73,7 @@ func (s *Server) applyTable(t *Table) {
 	}
 	next.certs = newCertStore(t.Certificates, prev.certs)
 	next.routes, next.index = prev.routes, prev.index
+	s.moveRenamedPools(t, prev.routes)
 	var removed []*route
 	if next.index == nil || !sameSlice(t.Routes, s.table.Routes) {
 		next.routes, removed = s.newRoutes(t, prev.routes)
@@ -111,6 +112,41 @@ func (s *Server) poolFor(key targetKey) *pool {
 		s.pools[key] = p
 	}
 	return p
+}
+
+// moveRenamedPools gives a new target the pool of a removed one that had one of its tasks, as
+// happens when a stack is renamed. A request keeps the route that it matched, so it would otherwise
+// wait for a pool that stays empty. It must run before the routes of t are compiled.
+func (s *Server) moveRenamedPools(t *Table, routes []*route) {
+	for _, target := range t.Targets {
+		if s.pools[target.key()] != nil {
+			continue
+		}
+		inTarget := func(r *replica) bool { return target.Replicas[r.task] != "" }
+		for key, p := range s.pools {
+			samePort := key.Port == target.Port && key.Route == target.Route
+			renamed := samePort && slices.ContainsFunc(p.current.Load().all, inTarget) && !t.hasTarget(key)
+			if renamed && !authorizes(p, routes) {
+				p.setTasks(nil, time.Now()) // drops idle connections, because a rename recreates the network
+				delete(s.pools, key)
+				s.pools[target.key()] = p
+				break
+			}
+		}
+	}
+}
+
+// authorizes reports whether a route sends forward auth requests to a pool. That route may outlast a rename
+// unchanged, and must keep asking the service that it names.
+func authorizes(p *pool, routes []*route) bool {
+	for _, r := range routes {
+		for _, authPool := range r.authPools {
+			if authPool == p {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // updatePools sets the replicas of each pool from t and deletes the pools that no target or route

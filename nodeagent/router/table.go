@@ -141,6 +141,11 @@ func (t *Table) sorted() *Table {
 	return &sorted
 }
 
+// hasTarget reports whether t has a target with the given key.
+func (t *Table) hasTarget(key targetKey) bool {
+	return slices.ContainsFunc(t.Targets, func(target Target) bool { return target.key() == key })
+}
+
 // diff returns the delta from prev to t, or nil if they are equal. Both must be sorted.
 func (t *Table) diff(prev *Table) *Table {
 	delta, removed := Table{Level: tableLevel, Change: true}, Gone{}

@@ -174,6 +174,22 @@ func TestRequestsWaitForReplacementReplica(t *testing.T) {
 	}
 }
 
+// TestWaitingRequestSurvivesStackRename simulates a rename: the replica is unreachable while its
+// network is recreated, and the next table lists the same task under another service.
+func TestWaitingRequestSurvivesStackRename(t *testing.T) {
+	h := newHarness(t)
+	address, start := delayedUpstream(t, respondWith("there"))
+	h.addRoute(host, nil, address)
+	responses := h.queue(1)
+	h.table.Routes[0].Stack, h.table.Routes[0].Service = "store", "store/web"
+	h.table.Targets[0].Service = "store/web"
+	h.apply()
+	start()
+	if got := <-responses; got != "200 there" {
+		t.Errorf("got %q, want 200 there", got)
+	}
+}
+
 // TestProxiedResponseMatchesDirectResponse compares responses through the router with responses
 // straight from the upstream.
 func TestProxiedResponseMatchesDirectResponse(t *testing.T) {
