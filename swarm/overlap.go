@@ -25,13 +25,13 @@ func (s *Service) OrderOf(policy RolloutPolicy) Order {
 
 // WritesAlone reports whether the service must be the only writer of its local data, and returns
 // the first mount that requires this. A directory of a working tree usually holds source code, so it
-// counts only where the image keeps its data.
+// counts only where the image keeps its data, but then even if the project is in a directory such as /tmp.
 func (s *Service) WritesAlone() (Mount, bool) {
 	if s.Overlap || s.Replicas > 1 || s.Mode.PerNode() {
 		return Mount{}, false
 	}
 	for _, mount := range s.Task.Mounts {
-		if writesData(mount) && (!mount.WorkTree || slices.Contains(s.DataPaths(), mount.Target)) {
+		if !mount.WorkTree && writesData(mount) || mount.WorkTree && slices.Contains(s.DataPaths(), mount.Target) {
 			return mount, true
 		}
 	}

@@ -13,3 +13,11 @@ func TestWorkTreeDirectoryIsDataOnlyWhereTheImageSaysSo(t *testing.T) {
 		}
 	}
 }
+
+func TestDatabaseInATemporaryProjectHasOneWriter(t *testing.T) {
+	mount := Mount{Kind: MountBind, Source: "/tmp/shop/rows", Target: "/data", WorkTree: true}
+	db := Service{Replicas: 1, Task: TaskSpec{Mounts: []Mount{mount}}, Image: ImageFacts{Volumes: []string{"/data"}}}
+	if order := db.OrderOf(RolloutPolicy{Order: StartFirst}); order != StopFirst {
+		t.Errorf("the database is updated %s, want %s", order, StopFirst)
+	}
+}
