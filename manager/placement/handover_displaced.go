@@ -47,6 +47,19 @@ func updatedWriters(view *store.View, stack swarm.StackName, healthy *swarm.Stac
 	return names
 }
 
+// withLeftoverWriters returns the healthy revision, and a service for each single writer that a superseded
+// rollout has started. Such a task may hold other data than the healthy revision does.
+func (h *handovers) withLeftoverWriters() *swarm.Stack {
+	all := *h.stack.Healthy
+	for _, t := range h.stack.Tasks {
+		if spec := h.stack.Specs[t.Spec]; spec != nil && t.Exclusive && t.Run == nil && t.Status.State.Live() {
+			writer := swarm.Service{Name: t.Service.Name(), Replicas: 1, Task: swarm.TaskSpec{Mounts: spec.Mounts}}
+			all.Services = append(slices.Clip(all.Services), writer)
+		}
+	}
+	return &all
+}
+
 // HasMadeWay reports whether a removed stack that still serves claims has nothing left that could write a
 // receiver's data. The reconciler does not start a service of such a stack once its last task is gone.
 func HasMadeWay(view *store.View, giver swarm.StackRecord, healthy, receiver *swarm.Stack) bool {

@@ -290,7 +290,7 @@ func (h *handovers) goesFirst(receiver swarm.StackRecord, next *swarm.Stack, sto
 		return false
 	}
 	blocks := func(r swarm.StackRecord) bool {
-		displaced := !r.Removing && needsResourcesOf(h.content(r.Accepted), h.stack.Healthy, next, stopped...)
+		displaced := !r.Removing && needsResourcesOf(h.content(r.Accepted), h.withLeftoverWriters(), next, stopped...)
 		return displaced || h.holdsRoomOf(r, next, stopped)
 	}
 	return blocks(receiver) || len(h.placer.MissingExternals(h.view, content)) > 0 && slices.ContainsFunc(h.changingPeers(), blocks)
