@@ -237,6 +237,10 @@ func (s Snapshot) rolledBackProblem(r swarm.StackRecord, stack Stack) Problem {
 		}
 		text := fmt.Sprintf("%s %s; now running %s", shortCommit(bad), why, runs)
 		command := "gitswarm retry " + stack.Name
+		if cause := failureBeforeRollback(r, failure); cause != "" {
+			text = fmt.Sprintf("%s %s after it failed: %s; now running %s", shortCommit(bad), why, cause, runs)
+			command = s.logsCommand(r, bad)
+		}
 		if r.Preview == nil && r.Head.Variables != Target(r).Variables {
 			text, command = text+" with its earlier variables", "gitswarm var ls "+stack.Name
 		}
@@ -247,6 +251,15 @@ func (s Snapshot) rolledBackProblem(r swarm.StackRecord, stack Stack) Problem {
 	}
 	text := fmt.Sprintf("%s rolled back to %s: %s", shortCommit(bad), runs, why)
 	return Problem{Code: codeRolledBack, Since: r.Rollout.Over, Text: text, Command: s.logsCommand(r, bad)}
+}
+
+// failureBeforeRollback returns why content that an operator rolled back had failed by itself, or "".
+func failureBeforeRollback(r swarm.StackRecord, q swarm.Quarantined) string {
+	at := slices.IndexFunc(r.History, func(e swarm.Ended) bool { return e.To.Content == q.Content })
+	if at < 0 || r.History[at].Phase != swarm.PhaseRolledBack {
+		return ""
+	}
+	return r.History[at].Why
 }
 
 func waitProblem(r swarm.StackRecord) Problem {
