@@ -80,6 +80,7 @@ func checks() []check {
 		(*renderer).keepNeededNetworks,
 		(*renderer).guardWriters,
 		(*renderer).guardData,
+		(*renderer).guardMoves,
 		(*renderer).guardRemovals,
 		// Approval.
 		(*renderer).requireApproval,

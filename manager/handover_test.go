@@ -332,12 +332,17 @@ func TestAFailingStackStaysOperableWithoutItsMovedSite(t *testing.T) {
 
 func TestTwoRollbacksUndoTheMoveOfASite(t *testing.T) {
 	s := handoverSite(t)
+	first := s.record("shop").Healthy.Revision
 	s.pushMove(map[string]string{
 		"shop/compose.yaml":  frontends(frontend("web", "0s", 0), frontend("side", "0s", 0)),
 		"other/compose.yaml": frontends(frontend("web", "0s", 1)),
 	})
 	s.untilServedBy("other/web")
-	s.rollBack("shop")
+	_, err := s.manager.Rollback(t.Context(), "other", "", "ana")
+	s.planIn(err, "site1.test has moved here from stack shop, and goes offline "+
+		"unless you first run `gitswarm rollback shop "+first.Short())
+	_, err = s.manager.Rollback(t.Context(), "shop", first, "ana")
+	must(t, err)
 	s.until("the rollback waits", func(*store.View) bool { return s.record("shop").Rollout.Phase == swarm.PhaseWaiting })
 	if page := s.statusProblems(); !strings.Contains(page, "also roll back stack other") || strings.Contains(page, "retry") {
 		t.Errorf("status does not advise the second rollback: %s", page)

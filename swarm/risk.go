@@ -28,6 +28,7 @@ const (
 	RiskDroppedTakeover  RiskCode = "dropped-takeover"  // a volume that was given up is no longer taken over
 	RiskSecondWriter     RiskCode = "second-writer"     // services of two stacks write the same data
 	RiskUndeclaredRename RiskCode = "undeclared-rename" // a new stack starts empty beside the data of a former one
+	RiskUndoneMove       RiskCode = "undone-move"       // a rollback drops what another stack has handed over
 	RiskRemovedService   RiskCode = "removed-service"
 	RiskRemovedStack     RiskCode = "removed-stack"
 	RiskAbandonedData    RiskCode = "abandoned-data" // of a removed stack

@@ -6,11 +6,22 @@ import (
 	"slices"
 
 	"github.com/gitswarm/gitswarm/internal/util/prose"
+	"github.com/gitswarm/gitswarm/manager/internal/joint"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // maxNamedLosses limits the addresses and services in one warning.
 const maxNamedLosses = 5
+
+// addRollbackWarnings completes the response to a rollback that has begun, given the stack's record before it.
+func (s *Server) addRollbackWarnings(ctx context.Context, done *Done, before swarm.StackRecord) {
+	record, _ := s.View().Stack(before.Name)
+	done.Warnings = slices.Concat(rollbackWarnings(record), s.outdatedWarnings(ctx, record),
+		s.effectWarnings(ctx, before.Healthy, record))
+	for _, warning := range done.Warnings {
+		done.Text += "\nwarning: " + warning
+	}
+}
 
 // effectWarnings compares the revision that served before a rollback with the one that a stack has accepted.
 func (s *Server) effectWarnings(ctx context.Context, served swarm.Rendered, record swarm.StackRecord) []string {
@@ -27,17 +38,13 @@ func (s *Server) effectWarnings(ctx context.Context, served swarm.Rendered, reco
 
 // rollbackEffects names what stays down after a rollback, although the stack will be healthy.
 func rollbackEffects(record swarm.StackRecord, from, to *swarm.Stack) (warnings []string) {
-	kept := publicAddressesOf(to)
-	lost := slices.DeleteFunc(publicAddressesOf(from), func(address string) bool { return slices.Contains(kept, address) })
-	for _, service := range from.WithoutPreStart().Services {
-		writes := func(m swarm.Mount) bool { return m.WrittenData(from.Name) != "" }
-		if _, stays := to.Service(service.Name); !stays && slices.ContainsFunc(service.Task.Mounts, writes) {
-			lost = append(lost, "service "+service.Name)
-		}
+	var lost []string
+	for _, loss := range joint.Lost(from, to) {
+		lost = append(lost, loss.String())
 	}
 	if len(lost) > 0 {
 		warnings = append(warnings, fmt.Sprintf("%s loses %s; to return what has moved from another stack, "+
-			"roll back that stack too, or revert the commit", record.Name, prose.List(lost, maxNamedLosses)))
+			"roll back that stack too, or revert the commit", record.Name, prose.List(slices.Compact(lost), maxNamedLosses)))
 	}
 	for _, service := range to.Services {
 		if replicas, scaled := record.ReplicasOf(&service); scaled && replicas != service.Replicas {
@@ -46,19 +53,4 @@ func rollbackEffects(record swarm.StackRecord, from, to *swarm.Stack) (warnings 
 		}
 	}
 	return warnings
-}
-
-// publicAddressesOf returns a stack's domains and published ports.
-func publicAddressesOf(stack *swarm.Stack) (addresses []string) {
-	for _, service := range stack.Services {
-		for _, route := range service.Routes {
-			addresses = append(addresses, route.Rule.Hosts()...)
-		}
-		for _, port := range slices.Concat(service.Ports, service.Task.HostPorts) {
-			if port.Published != 0 {
-				addresses = append(addresses, fmt.Sprintf("port %d/%s", port.Published, port.Protocol))
-			}
-		}
-	}
-	return slices.Compact(slices.Sorted(slices.Values(addresses)))
 }

@@ -63,9 +63,10 @@ func (s *Server) approve(ctx context.Context, in *struct{ Body approveBody }) (*
 		return nil, err
 	}
 	var done Done
+	var switched swarm.StackRecord
 	for _, record := range s.View().Stacks() {
 		if request, found := control.FindSwitch(record, in.Body.Plan); found {
-			done.Rollback, done.After = !request.Retry, record.Rollout.ID
+			done.Rollback, done.After, switched = !request.Retry, record.Rollout.ID, record
 		}
 	}
 	stacks, err := s.Rollouts.Approve(ctx, in.Body.Plan, access.By(ctx))
@@ -77,6 +78,9 @@ func (s *Server) approve(ctx context.Context, in *struct{ Body approveBody }) (*
 		names = append(names, string(stack))
 	}
 	done.Text, done.Stacks = fmt.Sprintf("plan %s approved: %s", in.Body.Plan, strings.Join(names, ", ")), names
+	if done.Rollback {
+		s.addRollbackWarnings(ctx, &done, switched)
+	}
 	return answer(done)
 }
 
@@ -143,12 +147,7 @@ func (s *Server) rollback(ctx context.Context, in *onStack[rollbackBody]) (*body
 	}
 	done.Body.Revision = string(to)
 	done.Body.Text = fmt.Sprintf("rolling back %s to %s; the newer version of the stack is quarantined", in.Stack, to.Short())
-	record, _ := s.View().Stack(swarm.StackName(in.Stack))
-	done.Body.Warnings = slices.Concat(rollbackWarnings(record), s.outdatedWarnings(ctx, record),
-		s.effectWarnings(ctx, before.Healthy, record))
-	for _, warning := range done.Body.Warnings {
-		done.Body.Text += "\nwarning: " + warning
-	}
+	s.addRollbackWarnings(ctx, &done.Body, before)
 	return done, nil
 }
 
