@@ -106,7 +106,7 @@ type Staging struct {
 	OnlyIfLost bool           `cbor:"5,keyasint,omitempty"` // fail if the volume's own data becomes available before the switch
 	Failure    RestoreFailure `cbor:"6,keyasint,omitempty"` // the kind of Restore.Problem
 	Output     string         `cbor:"7,keyasint,omitempty"` // last line that the verify command wrote
-	Warning    string         `cbor:"8,keyasint,omitempty"` // why the service did not start after the switch
+	Warning    string         `cbor:"8,keyasint,omitempty"` // why the service did not start after the switch, or that an undo found no files
 
 	Undo string `cbor:"9,keyasint,omitempty" json:",omitempty"` // ID of the AsideCopy on Restore.To that takes the place of a backup
 

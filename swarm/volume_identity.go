@@ -110,6 +110,8 @@ const (
 	AsideDeleted  AsideReason = "deleted"  // or released, or given up for a copy on another node
 	AsideReplaced AsideReason = "replaced" // by a restore or an undo
 	AsideStandby  AsideReason = "standby"  // a standby copy that was no longer needed
+	// AsideEmpty replaces the reason of a copy without files. A node lists those on request, but does not report them.
+	AsideEmpty AsideReason = "empty"
 )
 
 // VolumeReport lists the volume directories on a node. A nil report means that they are unknown.

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/api/access"
@@ -75,7 +76,7 @@ func (s *Server) purge(ctx context.Context, in asideBody) (purged int, err error
 // before the volume is deleted, and returns "" if there will be nothing to bring back.
 func (s *Server) undoHint(id swarm.VolumeID, node swarm.NodeID) string {
 	home, err := s.node(string(node))
-	if err != nil || home.Description.Level < swarm.OwnershipLevel {
+	if err != nil || home.Description.Level < swarm.OwnershipLevel || lacksVolume(home.Description.Volumes, id) {
 		return ""
 	}
 	command, elsewhere := "gitswarm volume undo "+s.volumeName(id), false
@@ -86,4 +87,12 @@ func (s *Server) undoHint(id swarm.VolumeID, node swarm.NodeID) string {
 		command += " --node " + s.hostname(node)
 	}
 	return "\nto bring the data back within a day, run `" + command + "`"
+}
+
+// lacksVolume reports whether a node is known to have nothing of a volume, because no container has
+// created its directory or the directory was lost.
+func lacksVolume(report *swarm.VolumeReport, id swarm.VolumeID) bool {
+	return report != nil && !report.Partial && !report.Awaited &&
+		!slices.ContainsFunc(report.Copies, func(c swarm.VolumeCopy) bool { return c.ID == id }) &&
+		!slices.ContainsFunc(report.Aside, func(c swarm.AsideCopy) bool { return c.Volume == id })
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
@@ -99,7 +100,7 @@ func (t *term) resume(ctx context.Context, r swarm.Restore) error {
 		return err
 	}
 	if err := t.awaitService(ctx, r, startTimeout); err != nil {
-		r.Staging.Warning = fmt.Sprintf("%s is not running: %v", r.Service, err)
+		r.Staging.Warning = strings.TrimSpace(fmt.Sprintf("%s\n%s is not running: %v", r.Staging.Warning, r.Service, err))
 	}
 	return t.setPhase(ctx, r, swarm.RestoreDone, nil)
 }

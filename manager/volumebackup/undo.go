@@ -110,8 +110,10 @@ func (m *Controller) findAside(ctx context.Context, request control.AsideRequest
 			}
 		}
 	}
-	slices.SortStableFunc(found, func(a, b asideCopy) int { // a standby copy is set aside later than its volume, but has older data
-		return cmp.Or(compareBool(a.Reason == swarm.AsideStandby, b.Reason == swarm.AsideStandby), b.Since.Compare(a.Since))
+	// An empty copy never hides data. A standby copy is set aside later than its volume, but has older data.
+	slices.SortStableFunc(found, func(a, b asideCopy) int {
+		return cmp.Or(compareBool(a.Reason == swarm.AsideEmpty, b.Reason == swarm.AsideEmpty),
+			compareBool(a.Reason == swarm.AsideStandby, b.Reason == swarm.AsideStandby), b.Since.Compare(a.Since))
 	})
 	return found, nil
 }
@@ -134,7 +136,7 @@ func (t *term) planUndo(ctx context.Context, view *store.View, volume swarm.Volu
 	case !t.Store.Speaks(swarm.OwnershipLevel):
 		return job, errors.New("some managers run an older build; run `gitswarm cluster upgrade`")
 	case len(copies) == 0:
-		return job, errors.New("no such data is set aside: it was empty, has expired or was purged, or its node runs an older build; " +
+		return job, errors.New("no such data is set aside: it has expired or was purged, or its node runs an older build; " +
 			"see `gitswarm volume ls` and `gitswarm backup ls`")
 	case !nodeReady(view, copies[0].node):
 		return job, errAsideUnreachable(view, copies[0].node)
@@ -150,6 +152,9 @@ func (t *term) planUndo(ctx context.Context, view *store.View, volume swarm.Volu
 	job.Restore = swarm.Restore{
 		Volume: volume, ID: nextFreeID(view, volume, now), Node: cmp.Or(replaced.Node, from.node), To: from.node,
 		Phase: swarm.RestorePreparing, Since: now, Staging: swarm.Staging{Began: now, Undo: from.ID},
+	}
+	if from.Reason == swarm.AsideEmpty {
+		job.Staging.Warning = "the volume was empty when it was set aside; if it had data before this undo, another undo brings that back"
 	}
 	if other := recordOn(view, volume, from.node); other.Current() && other.Slots != "" && other.Node != replaced.Node {
 		return job, fmt.Errorf("node %s now has the copy of %s; move that away first: gitswarm volume move %s NODE --from %[1]s",

@@ -48,6 +48,22 @@ func TestUndoSetsTheCurrentDataAside(t *testing.T) {
 	})
 }
 
+func TestUndoTakesAnEmptyCopyOnlyIfThereIsNoData(t *testing.T) {
+	empty := swarm.AsideCopy{ID: "empty", Reason: swarm.AsideEmpty, Stamp: deletedStamp, Since: time.Now()}
+	for want, copies := range map[string][]swarm.AsideCopy{
+		"empty": {empty},
+		"old":   {empty, {ID: "old", Reason: swarm.AsideStandby, Stamp: deletedStamp}},
+	} {
+		inRestorable(t, dumps(), func(c restorable) {
+			c.setAside("n1", copies...)
+			r, err := c.undo("")
+			c.want("error", err, nil)
+			c.want("volume", c.get("n1"), want)
+			c.want("it warns", r.Staging.Warning != "", want == "empty")
+		})
+	}
+}
+
 func TestUndoReplacesOnlyTheSuccessorOnAnotherNode(t *testing.T) {
 	for stamp, replaced := range map[swarm.VolumeStamp]bool{
 		{UID: liveStamp.UID, Generation: 3}: true,  // from before a failover

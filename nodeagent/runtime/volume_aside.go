@@ -28,7 +28,8 @@ func asideName(prefix string) string { return prefix + time.Now().UTC().Format(r
 // asideEntry is a directory in asideDir.
 type asideEntry struct {
 	swarm.AsideCopy
-	empty bool
+	hasFiles bool // or it cannot be read
+	exists   bool // it has a data directory
 }
 
 // asideEntries returns what is set aside, newest first.
@@ -52,22 +53,34 @@ func (v *volumeStore) asideEntries() ([]asideEntry, error) {
 			}
 		}
 		found, readErr := readVolumeDir(id, dir)
-		entry.Stamp, entry.Slots, entry.empty = found.stamp(), found.Slots, readErr == nil && (!found.exists || found.empty)
+		entry.Stamp, entry.Slots = found.stamp(), found.Slots
+		entry.exists, entry.hasFiles = found.exists, readErr != nil || found.exists && !found.empty
 		entries = append(entries, entry)
 	}
 	slices.SortStableFunc(entries, func(a, b asideEntry) int { return b.Since.Compare(a.Since) })
 	return entries, err
 }
 
-// AsideCopies returns the data that an undo can bring back, newest first.
+// AsideCopies returns what an undo can bring back, newest first. That includes empty volumes, because
+// the managers offer an undo without knowing whether a volume has files.
 func (v *volumeStore) AsideCopies() (copies []swarm.AsideCopy, err error) {
 	entries, err := v.asideEntries()
 	for _, entry := range entries {
-		if !entry.empty {
+		switch {
+		case entry.hasFiles:
+			copies = append(copies, entry.AsideCopy)
+		case entry.exists && entry.Reason != swarm.AsideStandby:
+			entry.Reason = swarm.AsideEmpty
 			copies = append(copies, entry.AsideCopy)
 		}
 	}
 	return copies, err
+}
+
+// asideData is AsideCopies without the empty ones.
+func (v *volumeStore) asideData() ([]swarm.AsideCopy, error) {
+	copies, err := v.AsideCopies()
+	return slices.DeleteFunc(copies, func(c swarm.AsideCopy) bool { return c.Reason == swarm.AsideEmpty }), err
 }
 
 // RetireVolume removes a volume but retains its contents until ForgetRetired deletes them. The
@@ -126,7 +139,7 @@ func (v *volumeStore) freeAside(needed func(swarm.AsideCopy) bool, short func() 
 	if !short() {
 		return nil, nil
 	}
-	copies, err := v.AsideCopies()
+	copies, err := v.asideData()
 	for _, c := range slices.Backward(copies) {
 		staged := filepath.Join(v.config.Dir, "volumes", string(swarm.Restore{Volume: c.Volume, ID: c.ID}.StagedVolume()))
 		if needed(c) || pathExists(staged) || !short() { // with a staged copy, its switch was interrupted

@@ -32,8 +32,23 @@ func TestUndoExchangesAVolumeWithItsDeletedData(t *testing.T) {
 		f.must(f.SwitchToAside(t.Context(), "shop/data", "1", report.Aside[0].ID, f.stamp))
 	}
 	f.want("old", "since")
-	if copies, _ := f.AsideCopies(); len(copies) != 1 || copies[0].Reason != swarm.AsideReplaced || !f.hasStamp("shop/data", f.stamp) {
+	if copies, _ := f.asideData(); len(copies) != 1 || copies[0].Reason != swarm.AsideReplaced || !f.hasStamp("shop/data", f.stamp) {
 		t.Errorf("set aside: %+v; want the replaced data, and the new stamp on the volume", copies)
+	}
+}
+
+func TestAnEmptyVolumeCanBeBroughtBack(t *testing.T) {
+	f := newStagedFixture(t)
+	_, err := f.CreateVolume("shop/empty")
+	f.must(err)
+	f.must(f.RetireVolume(t.Context(), "shop/empty"))
+	copies, err := f.AsideCopies()
+	if err != nil || len(copies) != 1 || copies[0].Reason != swarm.AsideEmpty {
+		t.Fatalf("set aside: %+v (%v), want the empty volume", copies, err)
+	}
+	f.must(f.SwitchToAside(t.Context(), "shop/empty", "1", copies[0].ID, f.stamp))
+	if !f.hasStamp("shop/empty", f.stamp) {
+		t.Error("the volume is not back")
 	}
 }
 

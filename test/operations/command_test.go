@@ -299,9 +299,7 @@ func (w *world) failSuggestion(c *command) {
 	lacksGrant := c.is("restart") && c.wasRefused() && strings.Contains(c.text(), "`gitswarm policy grant ")
 	// Status must not offer an approval that admission refuses.
 	needsCommit := c.is("source rm", "retry", "start") && c.wasRefused()
-	emptyCopy := c.is("volume undo") && c.has("--node") && strings.Contains(c.text(), "it was empty")
 	if w.applies("suggestion", skipIf(needsCommit, "admission refuses what only a commit can fix"),
-		skipIf(emptyCopy, "the replica had written nothing to bring back"),
 		skipIf(lacksGrant, "the remedy is a grant for one service, which the model lacks")) {
 		w.fail("suggestion", "the suggested command gitswarm %s fails, and names no remedy that helps: %s", strings.Join(c.args, " "), c.text())
 	}
