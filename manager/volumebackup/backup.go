@@ -76,9 +76,9 @@ var errOtherPart = errors.New("another backup of the volume is running")
 
 func (m *Controller) beginPart(ctx context.Context, s target, by string, maxWait time.Duration) (_ swarm.Backup, err error) {
 	for began := time.Now(); err == nil; err = sleep.For(ctx, time.Second) {
-		canWait, begun := time.Since(began) < maxWait, make(chan swarm.Backup, 1)
+		waited, begun := time.Since(began), make(chan swarm.Backup, 1)
 		err = m.runOnLeader(ctx, func(ctx context.Context, t *term) error {
-			backup, err := t.beginRequested(ctx, s.volume, s.part.Slots, by, canWait)
+			backup, err := t.beginRequested(ctx, s.volume, s.part.Slots, by, waited < maxWait)
 			begun <- backup
 			return err
 		})
@@ -88,7 +88,7 @@ func (m *Controller) beginPart(ctx context.Context, s target, by string, maxWait
 			return <-begun, nil
 		case errors.Is(err, errTurn), errors.Is(err, errOtherPart):
 			began, maxWait = time.Now(), maxPostponement
-		case !transient || !canWait:
+		case !transient || waited >= waitLimit(err, maxWait):
 			return swarm.Backup{}, err
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/gitswarm/gitswarm/internal/quorum"
 	"github.com/gitswarm/gitswarm/manager/internal/disruption"
@@ -45,13 +46,25 @@ func (t *term) checkBudget(ctx context.Context, view *store.View, volume swarm.V
 			return transientError{errTurn}
 		}
 		if blocker, found := unsettledMember(view, stack, group, users); found {
-			return transientError{&disruption.BlockedError{Group: group.Name, Member: members[0], Blocker: blocker}}
+			return transientError{disruption.Blocked(view, stack, group.Name, members[0], blocker)}
 		}
 	}
 	if err := disruption.Check(ctx, view, t.contents, users); err != nil {
 		return transientError{err}
 	}
 	return nil
+}
+
+// waitLimit returns how long a backup may wait for an error to end, which is at most limit. A member that
+// is starting gets all of that time. One without a node gets little, and none if its node is drained.
+func waitLimit(err error, limit time.Duration) time.Duration {
+	switch blocked, ok := errors.AsType[*disruption.BlockedError](err); {
+	case ok && blocked.Drained != "":
+		return 0
+	case ok && blocked.Unplaced != "":
+		return min(limit, maxRequestWait)
+	}
+	return limit
 }
 
 // serving returns the members of a group that need one of the tasks that serve.

@@ -97,8 +97,11 @@ func (t *term) awaitStopped(ctx context.Context, backup swarm.Backup) error {
 		if free {
 			return nil
 		}
-		if time.Since(began) > stopTimeout {
+		switch waited := time.Since(began); {
+		case waited > stopTimeout:
 			return errors.Join(fmt.Errorf("the tasks that use the volume did not stop within %s", stopTimeout), err)
+		case waited >= waitLimit(err, stopTimeout) && err != nil:
+			return err
 		}
 		if err := sleep.For(ctx, time.Second); err != nil {
 			return err

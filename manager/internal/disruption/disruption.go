@@ -6,12 +6,14 @@
 package disruption
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/gitswarm/gitswarm/internal/quorum"
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -23,11 +25,48 @@ type Contents = func(context.Context, swarm.Digest) (*swarm.Stack, error)
 type BlockedError struct {
 	Group           string
 	Member, Blocker swarm.Replica
+
+	Unplaced string // why Blocker has no node, if the scheduler has found none
+	Drained  string // hostname of the drained node that keeps Blocker's data; only the user can end that
 }
 
 func (e *BlockedError) Error() string {
-	return fmt.Sprintf("%s cannot stop while %s, another member of quorum group %s, is unavailable; see `gitswarm ps %s`",
-		name(e.Member), name(e.Blocker), e.Group, e.Blocker.Service)
+	text := fmt.Sprintf("%s cannot stop while %s, another member of quorum group %s, is unavailable", name(e.Member), name(e.Blocker), e.Group)
+	if e.Drained != "" {
+		return fmt.Sprintf("%s: its data is on %s, which is drained; run `gitswarm node activate %[2]s`", text, e.Drained)
+	}
+	if e.Unplaced != "" {
+		text += ": " + e.Unplaced
+	}
+	return fmt.Sprintf("%s; see `gitswarm ps %s`", text, e.Blocker.Service)
+}
+
+// Blocked returns the error for a member that waits for another one of its group.
+func Blocked(view *store.View, stack quorum.Stack, group string, member, blocker swarm.Replica) *BlockedError {
+	e := &BlockedError{Group: group, Member: member, Blocker: blocker}
+	for _, task := range stack.Tasks {
+		if task.Run == nil && task.Replica() == blocker && task.Node == "" && task.Status.State.Live() && task.Desired <= swarm.DesiredRun {
+			e.Unplaced, e.Drained = task.Status.Message, drainedHome(view, stack, blocker)
+		}
+	}
+	return e
+}
+
+// drainedHome returns the hostname of a drained node that has a member's data and is not moving it, or "".
+func drainedHome(view *store.View, stack quorum.Stack, member swarm.Replica) string {
+	service, found := stack.Accepted.Service(member.Service.Name())
+	if !found {
+		service, _ = stack.Healthy.Service(member.Service.Name())
+	}
+	for _, id := range ownership.Mounted(stack.Record.Name, service.Task) {
+		for _, v := range view.CopiesOf(id) {
+			node, _ := view.Node(v.Node)
+			if v.Current() && v.Slots.Has(member.Slot) && node.Availability == swarm.NodeDrained && !view.HoldOn(v).Relocates() {
+				return cmp.Or(node.Description.Hostname, string(node.ID))
+			}
+		}
+	}
+	return ""
 }
 
 func name(member swarm.Replica) string { return swarm.SlotName(member.Service.Name(), member.Slot) }
@@ -92,7 +131,7 @@ func Drain(ctx context.Context, view *store.View, contents Contents, tasks []swa
 		if err != nil {
 			return nil, err
 		}
-		if err := checkStack(stack, byStack[name], Up(view)); err != nil {
+		if err := checkStack(view, stack, byStack[name]); err != nil {
 			return nil, err
 		}
 		Guard(stack, &decide)
@@ -101,7 +140,7 @@ func Drain(ctx context.Context, view *store.View, contents Contents, tasks []swa
 	return decides, nil
 }
 
-func checkStack(stack quorum.Stack, tasks []swarm.Task, up func(swarm.NodeID) bool) error {
+func checkStack(view *store.View, stack quorum.Stack, tasks []swarm.Task) error {
 	for _, group := range stack.Groups() {
 		for _, task := range tasks {
 			if task.Run != nil || !store.Undisturbed(task) || !group.Involves(task.Replica()) {
@@ -114,8 +153,8 @@ func checkStack(stack quorum.Stack, tasks []swarm.Task, up func(swarm.NodeID) bo
 					assumed = append(assumed, other)
 				}
 			}
-			if blocker, blocked := group.Blocker(task.Replica(), assumed, up); blocked {
-				return &BlockedError{Group: group.Name, Member: task.Replica(), Blocker: blocker}
+			if blocker, blocked := group.Blocker(task.Replica(), assumed, Up(view)); blocked {
+				return Blocked(view, stack, group.Name, task.Replica(), blocker)
 			}
 		}
 	}
