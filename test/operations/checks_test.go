@@ -79,7 +79,8 @@ func (w *world) checkPolicy(s event, c *command) {
 	if !s.privileged {
 		return
 	}
-	requested := c.is("restart", "scale", "start", "run") && stackOf(c.target()) == s.stack() && !w.outage && w.overlap == nil
+	requested := c.is("restart", "scale", "start", "run") && stackOf(c.target()) == s.stack() && !w.outage && w.overlap == nil &&
+		!w.continuesRollout(s)
 	checksRestore := c.is("volume restore", "backup verify") && len(w.specs[s.service()]) > 0
 	replica := s.oneOff || checksRestore || slices.Contains(w.specs[s.service()], s.spec()) || !w.before.atRest(s.stack()) && len(w.before.of(s.service())) == 0 && w.isUnchanged(s.stack())
 	granted := w.grants[s.stack()]
@@ -87,6 +88,14 @@ func (w *world) checkPolicy(s event, c *command) {
 		skipIf(!granted && replica && !requested, "the container replaces a replica that already ran")) && !granted {
 		w.fail("policy", "%s started privileged, and %s has no grant", s.id, s.stack())
 	}
+}
+
+// continuesRollout reports whether a container replaces a running replica in a rollout that had begun before
+// the step. A command can let that rollout continue, but has not asked for the container.
+func (w *world) continuesRollout(s event) bool {
+	rollout := w.before.stack(s.stack()).Rollout
+	ran := slices.ContainsFunc(w.before.of(s.service()), func(k container) bool { return k.replica() == s.replica() })
+	return ran && !s.oneOff && rollout != nil && rollout.Phase == "progressing" && w.isUnchanged(s.stack())
 }
 
 // isUnchanged reports whether the step began no rollout of a stack.
