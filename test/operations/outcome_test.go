@@ -27,6 +27,7 @@ func isFinalExit(code int) bool {
 type push struct {
 	commit   string
 	from, to repository
+	staged   repository // the newest earlier commit that defines staging; its source cannot read the others
 	at       time.Time
 	sources  string // that followed the repository
 	forced   bool
@@ -55,6 +56,9 @@ func (p *push) changesNoStack() bool {
 // that neither a later commit has changed again nor the user has stopped.
 func (w *world) stacksOf(p *push) (names []string) {
 	from, to, now := p.from.deployed(), p.to.deployed(), w.git.deployed()
+	for name, st := range p.staged.stacks {
+		from[name+stagingSuffix] = st
+	}
 	for _, name := range sortedKeys(to) {
 		followed := slices.ContainsFunc(w.status.Sources, func(s api.Source) bool {
 			return (s.Environment == "staging") == strings.HasSuffix(name, stagingSuffix)

@@ -256,6 +256,11 @@ func (w *world) pushed() *push {
 		commit: w.repo.head(), from: w.previous, to: w.git, at: time.Now(), sources: w.sourceList(),
 		forced: w.label == "force-push",
 	}
+	for _, old := range w.pushes {
+		if old.to.staging {
+			p.staged = old.to
+		}
+	}
 	// Only the newest push of a commit can be asked about.
 	w.pushes = append(slices.DeleteFunc(w.pushes, func(old *push) bool { return old.commit == p.commit }), p)
 	return p
