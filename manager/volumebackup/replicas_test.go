@@ -166,6 +166,19 @@ func TestBackupThatWouldCostTheQuorumFailsAndIsMadeLater(t *testing.T) {
 	})
 }
 
+func TestRequestedBackupDoesNotWaitLongForAMemberWithoutANode(t *testing.T) {
+	inReplicated(t, archives(), asQuorum, func(c replicated) {
+		c.crash(1)
+		c.startTask("", func(task *swarm.Task) {
+			task.Status = swarm.TaskStatus{State: swarm.TaskNew, Message: "no node has room"}
+		})
+		began := time.Now()
+		_, err := c.Begin(c.Context(), "shop/data", "ana")
+		c.wantError(err, "db.1, another member of quorum group db, is unavailable: no node has room")
+		c.want("it gives up early", time.Since(began) < maxPostponement, true)
+	})
+}
+
 func TestUpgradeMakesNoFileBackupDue(t *testing.T) {
 	inReplicated(t, withSchedule(archives(), "30 * * * *", 0), asQuorum, func(c replicated) {
 		c.stepDown()
