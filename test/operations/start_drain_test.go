@@ -106,8 +106,23 @@ func (w *world) lacksMember(group string) bool {
 			slot, _ := strconv.Atoi(k.slot)
 			members = max(members, slot)
 		}
-		return w.groups[service] == group && w.count(name) < members
+		return w.groups[service] == group && (w.count(name) < members || w.lacksSuccessor(service))
 	})
+}
+
+// lacksSuccessor reports whether a member has stopped, and has yet to run under the new name that git gives it.
+func (w *world) lacksSuccessor(service string) bool {
+	inGit := strings.Replace(service, stagingSuffix, "", 1)
+	for _, commit := range w.commits {
+		id := commit.services()[inGit]["id"]
+		for name, s := range w.git.deployed()[stackOf(service)].services {
+			successor := stackOf(service) + "/" + name
+			if id != "" && s["id"] == id && s.has("quorum") && w.count(service) == 0 && w.count(successor) < w.wanted(successor) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // sharesWithWaitingMember reports whether a container mounts the volume of a member that may not stop yet.
