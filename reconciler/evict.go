@@ -1,6 +1,7 @@
 package reconciler
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/gitswarm/gitswarm/swarm"
@@ -139,7 +140,7 @@ func (s *comparison) mayGo(st *replica, t, keeper *task, first bool) bool {
 
 // stranded reports whether a task's successor finds no node, and the replica is tied to the task's own.
 func (s *comparison) stranded(st *replica, t, keeper *task) bool {
-	def := st.service.want
+	def := cmp.Or(st.service.want, st.service.from) // after a stack's rename, no definition may match the task
 	for _, other := range []*swarm.Service{st.service.to, st.service.from} {
 		if other != nil && other.Spec == t.Spec {
 			def = other
