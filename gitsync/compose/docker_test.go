@@ -45,7 +45,8 @@ func TestMatchesDockerStackConfig(t *testing.T) {
 				}
 			}
 			if *update {
-				if output, err = dockerStackConfig(t, dir, filepath.Join(dir, "shop", "docker-stack.yml")); err != nil {
+				shop := filepath.Join(dir, project.Dir) // which has the .env file
+				if output, err = dockerStackConfig(t, shop, filepath.Join(shop, "docker-stack.yml")); err != nil {
 					t.Fatal(err)
 				}
 				output = bytes.ReplaceAll(output, []byte(dir), []byte("/repo"))
