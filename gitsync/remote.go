@@ -72,19 +72,18 @@ func (r *remote) moved() <-chan struct{} { return nil }
 func (r *remote) close() { r.idle() }
 
 func (r *remote) kept(revision swarm.Revision) (*Commit, error) {
-	r.store.mu.Lock()
-	defer r.store.mu.Unlock()
-	if err := r.store.open(); err != nil {
+	objects, err := r.store.forReading()
+	if err != nil {
 		return nil, err
 	}
 	id := plumbing.NewHash(revision.Commit())
-	if r.store.head.IsZero() || id.IsZero() {
+	if objects == nil || id.IsZero() {
 		return nil, fmt.Errorf("commit %s is not cached: %w", id, fs.ErrNotExist)
 	}
-	if there, err := r.store.objects.has(id); err != nil || !there {
+	if there, err := objects.has(id); err != nil || !there {
 		return nil, fmt.Errorf("commit %s is not cached: %w", id, fs.ErrNotExist)
 	}
-	return r.store.objects.commit(revision.Branch(), id)
+	return objects.commit(revision.Branch(), id)
 }
 
 // sync asks the server for the branch, and for its commit if that is not kept.

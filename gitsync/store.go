@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/go-git/go-git/v5/plumbing"
 	"github.com/go-git/go-git/v5/plumbing/format/packfile"
@@ -42,6 +43,9 @@ type store struct {
 	objects    *objects
 	damage     damage
 
+	// readable is objects while head is set. It lets a kept commit be opened while a sync waits for the server.
+	readable atomic.Pointer[objects]
+
 	unavailable map[plumbing.Hash]unavailable // pinned commits of a submodule
 }
 
@@ -67,6 +71,7 @@ const storeRemedy = "it will be fetched again automatically"
 func (s *store) open() error {
 	if s.damage.take() {
 		s.opened, s.head = true, plumbing.ZeroHash
+		s.readable.Store(nil)
 	}
 	if s.opened {
 		return nil
@@ -91,7 +96,21 @@ func (s *store) open() error {
 	}
 	s.head, s.fetches = head, packs
 	s.objects = s.openFolder(generation)
+	s.readable.Store(s.objects)
 	return s.dropOthers(generation)
+}
+
+// forReading returns the kept objects, or nil if there are none. It waits for a sync only in that case.
+func (s *store) forReading() (*objects, error) {
+	if !s.mu.TryLock() {
+		if kept := s.readable.Load(); kept != nil {
+			return kept, nil
+		}
+		s.mu.Lock()
+	}
+	defer s.mu.Unlock()
+	err := s.open()
+	return s.readable.Load(), err
 }
 
 func (s *store) openFolder(generation int) *objects {
@@ -159,6 +178,7 @@ func (s *store) add(ctx context.Context, sent io.Reader, limit int64, branch str
 		return nil, err
 	}
 	s.generation, s.head, s.objects = generation, head, opened
+	s.readable.Store(opened)
 	if s.fetches++; anew {
 		s.fetches = 1
 	}
