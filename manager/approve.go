@@ -8,6 +8,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 
 	"github.com/gitswarm/gitswarm/internal/approval"
 	"github.com/gitswarm/gitswarm/internal/control"
@@ -20,6 +22,9 @@ import (
 // Approve deploys what waits for a plan, or all new stacks of a commit, and returns the stacks. Whatever
 // removes or hides something is approved by its plan alone.
 func (m *Manager) Approve(ctx context.Context, plan, by string) (names []swarm.StackName, err error) {
+	if err := m.fetchSourcesOf(ctx, plan); err != nil {
+		return nil, fmt.Errorf("approve %s: %w", plan, err)
+	}
 	view := m.store.View()
 	if len(awaiting(view, plan)) > 0 {
 		return m.approvePlan(ctx, plan, by)
@@ -46,6 +51,35 @@ func (m *Manager) Approve(ctx context.Context, plan, by string) (names []swarm.S
 	}
 	slices.Sort(names)
 	return names, nil
+}
+
+// approvalFetchTimeout is how long an approval waits for the repository.
+const approvalFetchTimeout = 10 * time.Second
+
+// fetchSourcesOf fetches the sources of the stacks that wait for a plan or with a commit, because a push may
+// have superseded it since the last poll. A repository that does not respond leaves the plan as it is known.
+func (m *Manager) fetchSourcesOf(ctx context.Context, plan string) error {
+	view, ids := m.store.View(), make(map[swarm.SourceID]bool)
+	for _, record := range awaiting(view, plan) {
+		ids[record.Source] = true
+	}
+	for record := range view.EachStack() {
+		if pendingPlan(*record) != "" && status.Matches(record.Head.Revision, plan) {
+			ids[record.Source] = true
+		}
+	}
+	bounded, cancel := context.WithTimeout(ctx, approvalFetchTimeout)
+	defer cancel()
+	var fetches sync.WaitGroup
+	for id := range ids {
+		fetches.Go(func() {
+			if err := m.SyncSource(bounded, id); err != nil {
+				m.log.Info("approving without a fetch", "source", id, "plan", plan, "err", err)
+			}
+		})
+	}
+	fetches.Wait()
+	return ctx.Err()
 }
 
 // isOnlyNew reports whether a stack waits for approval for no other reason than that it is new.

@@ -1,7 +1,10 @@
 package manager
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/gitswarm/gitswarm/internal/approval"
@@ -146,5 +149,45 @@ func TestPlanOfARenameIsNotBlockedByTheFormerStack(t *testing.T) {
 	must(t, err)
 	if len(planned.Stacks) != 1 || planned.Stacks[0].Problem != nil {
 		t.Errorf("planned %d stacks, the first with the problem %+v", len(planned.Stacks), planned.Stacks[0].Problem)
+	}
+}
+
+func TestApprovalSeesAForcePushThatWasNotFetched(t *testing.T) {
+	s := siteWithData(t)
+	s.pushAndSync(map[string]string{"shop/compose.yaml": volumeCalled("new", "")})
+	withdrawn := s.asks("shop", "shop/pg")
+	s.git(s.repo, "reset", "-q", "--hard", "HEAD~")
+	s.refuses(s.approvalFails(withdrawn), "the plan was superseded")
+	s.settlesOn("shop", "pg")
+}
+
+func TestApprovalDoesNotNeedTheRepository(t *testing.T) {
+	for _, fault := range []string{"fails", "hangs"} {
+		t.Run(fault, func(t *testing.T) {
+			s := newSite(t)
+			s.image("1")
+			forge, _ := s.serveOnForge("gitea")
+			var broken atomic.Bool
+			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				switch {
+				case !broken.Load():
+					forge.ServeHTTP(w, r)
+				case fault == "hangs":
+					<-t.Context().Done()
+				default:
+					w.WriteHeader(http.StatusBadGateway)
+				}
+			}))
+			t.Cleanup(server.Close)
+			s.source = "to be added"
+			s.push(map[string]string{"shop/compose.yaml": web("1", "")})
+			var err error
+			s.source, err = s.manager.AddSource(t.Context(), control.NewSource{URL: server.URL + "/team/stacks", Branch: "main"}, "ana")
+			must(t, err)
+			plan := s.asks("shop", "first deployment")
+			broken.Store(true)
+			s.approve(plan)
+			s.healthy("shop")
+		})
 	}
 }
