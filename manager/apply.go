@@ -90,6 +90,7 @@ func (p *applier) accept(ctx context.Context, from *gitsync.Commit, found []gits
 		}
 		stack, _ := candidate.acceptance(p.now())
 		stack.Applied = &swarm.Applied{By: p.by, Reason: p.req.Reason, At: p.now(), Source: p.source.ID, FromDocker: p.req.FromDocker, Dir: p.hostDir}
+		stack.Applied.Tentative = p.isTentative(stack.Name)
 		stack.Rescale = p.starts
 		accept.Stacks = append(accept.Stacks, stack)
 		applied.Stacks = append(applied.Stacks, stack.Name)

@@ -68,6 +68,7 @@ func (l *leader) controllers() []controller.Controller {
 		controller.Wrap("traffic", l.collectTraffic),
 		controller.Wrap("holds", l.commits.releaseHolds),
 		l.commits.handoversController(),
+		l.commits.failedAppliesController(),
 		controller.Wrap("volume-moves", l.moveVolumes),
 		controller.Wrap("standby", l.keepStandbyCopies),
 		controller.Wrap("images", l.images.Run),

@@ -13,6 +13,9 @@ type Applied struct {
 	FromDocker bool `cbor:"5,keyasint,omitempty"` // Docker still holds the published ports, and gitswarm takes them over
 
 	Dir string `cbor:"250,keyasint,omitempty"` // the project's directory on the host; set only by `gitswarm up`
+
+	// Tentative means that no earlier apply keeps git paused, so the pause ends if this one is rolled back.
+	Tentative bool `cbor:"393,keyasint,omitempty" json:",omitempty"`
 }
 
 // Local reports whether `gitswarm up` deployed the stack. It has no source, and the first source

@@ -44,6 +44,12 @@ func (ch *change) say(record *swarm.StackRecord, o Operate) (string, error) {
 			return "resumed", nil
 		}
 		return "suspended (" + *o.Suspend + ")", nil
+	case o.EndApply != 0:
+		if o.EndApply != record.Version {
+			return "", fmt.Errorf("current version is %d, got %d: %w", record.Version, o.EndApply, ErrStale)
+		}
+		ch.followAgain(record)
+		return "follows git again, because the applied content was rolled back", nil
 	case o.Stop:
 		return ch.stopStack(record)
 	case o.Start:

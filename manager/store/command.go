@@ -239,6 +239,9 @@ type Operate struct {
 
 	Expedite *Expedite `cbor:"240,keyasint,omitempty"`
 
+	// EndApply returns a stack to git after a failed apply. It is the StackRecord.Version that this was decided on.
+	EndApply uint64 `cbor:"393,keyasint,omitempty"`
+
 	// PastBlocked lets Rollback restore stored variables also while the newest commit is blocked.
 	PastBlocked bool `cbor:"11,keyasint,omitempty"`
 }

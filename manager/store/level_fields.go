@@ -326,6 +326,9 @@ var since = sync.OnceValue(func() map[string]int {
 
 		fieldOf[swarm.Quarantined]("Manual"): swarm.ChangeLevel,
 
+		fieldOf[swarm.Applied]("Tentative"): swarm.ChangeLevel,
+		fieldOf[Operate]("EndApply"):        swarm.ChangeLevel,
+
 		fieldOf[AcceptStacks]("ScaleEnds"):      swarm.ChangeLevel,
 		fieldOf[Operate]("ScaleEnds"):           swarm.ChangeLevel,
 		fieldOf[Decide]("EndScale"):             swarm.ChangeLevel,
