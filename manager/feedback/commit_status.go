@@ -27,6 +27,7 @@ func statusOf(view *store.View, result changelog.Change, reasons bool) commitSta
 	state := result.State()
 	s := commitStatus{state: forge.Failure, open: !state.Outcome.Final()}
 	var summary, details string
+	id := result.ID
 	switch part := decisivePart(result); {
 	case result.Refusal != "":
 		summary, details = "the commit was refused", explanation(state, reasons)
@@ -34,6 +35,7 @@ func statusOf(view *store.View, result changelog.Change, reasons bool) commitSta
 		s.state = forge.Success
 		summary, s.open = unchangedText(view, result)
 	case part.State.Outcome.Failure():
+		id = changelog.AttemptOf(view, result, part)
 		summary, details = failureText(view, part, reasons)
 	case s.open:
 		s.state = forge.Pending
@@ -44,10 +46,10 @@ func statusOf(view *store.View, result changelog.Change, reasons bool) commitSta
 		s.state = forge.Success
 		summary, details = successText(result), evidence(analysesOf(view, result.Parts...), false)
 	}
-	s.plain = result.ID.String() + ": " + summary // first, where truncation spares it
+	s.plain = id.String() + ": " + summary // first, where truncation spares it
 	s.text = s.plain + details
 	if cluster, _ := view.Cluster(); cluster.Settings.API.Domain != "" {
-		s.URL = "https://" + cluster.Settings.API.Domain + changelog.PagePath(result.ID)
+		s.URL = "https://" + cluster.Settings.API.Domain + changelog.PagePath(id)
 	}
 	return s
 }

@@ -224,3 +224,21 @@ func TestUnchangedCommitMentionsAppliedContent(t *testing.T) {
 		h.wantShown(h.push(withStatus), "gitswarm success: c-3: "+want)
 	})
 }
+
+func TestFailureNamesTheChangeThatFailed(t *testing.T) {
+	run(t, func(t *testing.T, h *harness) {
+		commit := h.push(withStatus, "blog", "shop")
+		h.report()
+		h.finishRollout("blog", swarm.PhaseRolledBack)
+		h.finishRollout("shop", swarm.PhaseRolledBack)
+		retry := func(stack swarm.StackName, phase swarm.Phase) {
+			advance(settle)
+			h.propose(h.Store.Recorded(store.Command{Operate: &store.Operate{Stack: stack, Retry: true}}))
+			h.finishRollout(stack, phase)
+		}
+		retry("blog", swarm.PhaseHealthy)
+		h.wantShown(commit, rolledBack)
+		retry("shop", swarm.PhaseFailed)
+		h.wantShown(commit, "gitswarm failure: c-3: shop failed"+detailsHint)
+	})
+}

@@ -54,6 +54,9 @@ func (w wait) changeOf(source swarm.SourceID) (changelog.Change, bool) {
 func (w wait) partOf(stack swarm.StackName) (changelog.Change, *changelog.Part) {
 	for _, change := range w.recorded {
 		if part := change.Part(stack); part != nil {
+			if part.State.Outcome.Failure() {
+				change.ID = changelog.AttemptOf(w.Changes, change, part)
+			}
 			return change, part
 		}
 	}
