@@ -71,6 +71,8 @@ type candidate struct {
 
 	approved bool // its risks were judged before
 
+	keepsBuildFailure bool // only its variables changed, and it still needs a build that has failed
+
 	// These describe a revision that was rendered before and is deployed by a command.
 	stored  bool
 	changes bool     // the command brings the revision; otherwise the stack has it already
@@ -302,6 +304,7 @@ func (c *candidate) acceptance(now time.Time) (store.AcceptStack, bool) {
 	}
 	if c.stack != nil {
 		accept.Transfer, accept.Retry = c.transfer, c.retriesVariables()
+		accept.KeepsBuildFailure = c.keepsBuildFailure && c.problem == nil
 	}
 	if c.stack != nil && !c.head.Unbuilt {
 		accept.Was = c.stack.Was

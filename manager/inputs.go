@@ -132,6 +132,7 @@ func (a *accepter) keepUntouched(ctx context.Context, c *commit, running map[swa
 	var left []*candidate
 	for _, candidate := range c.candidates {
 		candidate.inputs.Build = a.config.Build
+		candidate.keepsBuildFailure = a.store.Speaks(swarm.ChangeLevel) && candidate.variablesLeaveBuildFailed(c.view)
 		candidate.noteVariableChange(running)
 		if c.superseded[admissionOf(candidate.record)] {
 			candidate.touch = touchYes

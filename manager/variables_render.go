@@ -9,6 +9,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/security/secretspec"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
+	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -106,6 +107,21 @@ func (c *candidate) noteVariableChange(running map[swarm.StackName]string) {
 	if failure := revisions.Failure(old); failure != nil && c.stack != nil && (used || manual || c.head.Content == old.Head.Content) {
 		c.problem = failure
 	}
+}
+
+// variablesLeaveBuildFailed reports whether new variables make no difference to a build that has failed for
+// the stack's newest commit. Queueing the commit again would only report that failure a second time.
+func (c *candidate) variablesLeaveBuildFailed(view *store.View) bool {
+	old := c.record
+	failed := old.Problem != nil && old.Problem.Kind == swarm.ProblemBuildFailed
+	onlyVariables := c.touch == touchNo && old.Applied == nil && c.head.Variables != old.Head.Variables
+	if !failed || !onlyVariables || c.stack == nil || !c.head.Unbuilt {
+		return false
+	}
+	return slices.ContainsFunc(c.stack.Builds, func(request swarm.Build) bool {
+		build, _ := view.Build(request.ID)
+		return build.State == swarm.BuildFailed && slices.Contains(old.Problem.Builds, request.ID)
+	})
 }
 
 // retriesVariables reports whether new variables ask for quarantined content of the commit that runs:

@@ -117,6 +117,8 @@ func (p *Part) followVariables(stack Stack) State {
 		return State{Waiting, Held, "the new variables are not deployed until the stack is applied again or follows git"}
 	case stack.VariablesPending, stack.Problem == nil:
 		return State{Outcome: Pending}
+	case p.isBehindFailedBuild(stack):
+		return waitingForRepair(stack.StackRecord)
 	}
 	return p.variablesBlockedBy(stack)
 }

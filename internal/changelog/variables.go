@@ -1,6 +1,8 @@
 package changelog
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/gitswarm/gitswarm/swarm"
@@ -36,6 +38,22 @@ func variablesAttempt(stack swarm.StackRecord) Kind {
 		return Retry
 	}
 	return Variables
+}
+
+// isBehindFailedBuild reports whether a build had failed before the part's variables were rendered. The part
+// then waits until a build succeeds, and shares none of the failures.
+func (p *Part) isBehindFailedBuild(stack Stack) bool {
+	if p.State.Cause == BuildFailed {
+		return stack.AwaitsBuild()
+	}
+	return stack.Problem.Kind == swarm.ProblemBuildFailed && p.State.Cause != Building
+}
+
+// waitingForRepair returns the state of variables that are behind a failed build.
+func waitingForRepair(stack swarm.StackRecord) State {
+	why := cmp.Or(VariablesWarning(stack), "they change no running service")
+	return State{Waiting, BuildFailed, fmt.Sprintf("the variables are stored but not deployed: %s, and the newest commit "+
+		"has not been built; see `gitswarm status %s`", why, stack.Name)}
 }
 
 // variablesBlockedBy returns the state of variables that only the newest commit has, which is blocked.

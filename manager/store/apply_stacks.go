@@ -91,7 +91,10 @@ func (ch *change) acceptStack(source swarm.SourceID, s AcceptStack, automaticDri
 	default:
 		record.Path = s.Path
 		record.KeepsSpread = record.KeepsSpread || s.KeepsSpread && s.Head.Revision != record.Accepted.Revision
-		ch.accept(&record, s.Head)
+		earlier := record.Problem
+		if ch.accept(&record, s.Head); s.KeepsBuildFailure {
+			record.Problem = earlier
+		}
 		if s.Applied != nil && s.Applied.FromDocker || s.Applied.Local() {
 			release(&record, s.Head.Content)
 		}

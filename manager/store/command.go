@@ -140,6 +140,9 @@ type AcceptStack struct {
 	Released bool `cbor:"240,keyasint,omitempty"` // Head has passed its gate
 	Retry    bool `cbor:"375,keyasint,omitempty"` // Head leaves the quarantine
 
+	// KeepsBuildFailure means that Head is unbuilt, and needs a build that the stack's problem reports as failed.
+	KeepsBuildFailure bool `cbor:"393,keyasint,omitempty"`
+
 	Joint swarm.Joint `cbor:"387,keyasint,omitzero"` // of Head; zero leaves the record's as it is
 
 	KeepsSpread bool `cbor:"130,keyasint,omitempty"` // sets StackRecord.KeepsSpread if Head is a new revision

@@ -338,6 +338,8 @@ var since = sync.OnceValue(func() map[string]int {
 		"variables.Set.Repeated":        swarm.ChangeLevel,
 		fieldOf[AcceptStack]("Retry"):   swarm.ChangeLevel,
 
+		fieldOf[AcceptStack]("KeepsBuildFailure"): swarm.ChangeLevel,
+
 		fieldOf[swarm.GenericResource]("Numbered"): 11,
 
 		fieldOf[swarm.Notification]("Problem"):   swarm.ConditionsLevel,
