@@ -30,7 +30,8 @@ type commit struct {
 	problem    string              // what of the commit can't be read; the rest is accepted
 	cache      *sourceCache        // what to remember once the commit is accepted
 
-	inferred string // the environment, if the source selects none
+	inferred      string // the environment, if the source selects none
+	namesRemovals bool   // all managers can store swarm.Removal.Service
 }
 
 // A candidate is one stack of a commit on its way to being accepted.
@@ -96,6 +97,7 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 	if source.Environment == "" && a.store.Speaks(swarm.VariablesLevel) {
 		c.inferred = discovered.Environment
 	}
+	c.namesRemovals = a.store.Speaks(swarm.ChangeLevel)
 	old := a.caches[source.ID]
 	progress := a.progress(view, source, from, old)
 	c.cache.compared = a.compares()

@@ -48,9 +48,8 @@ func (r *renderer) guardRemovals(ctx context.Context, p *proposal) error {
 		}
 		d.Existing = existing
 	}
-	for _, removal := range recent(source.Status.Removed, r.now()) {
-		d.RecentStacks += removal.Stacks
-		d.RecentServices += removal.Services
+	if err := r.addRecentRemovals(ctx, p, &d); err != nil {
+		return err
 	}
 
 	verdict := policy.JudgeDeletions(d)
@@ -75,6 +74,50 @@ func (r *renderer) guardRemovals(ctx context.Context, p *proposal) error {
 		}
 	}
 	return r.askForRemovals(ctx, p, p.removed, verdict.Why)
+}
+
+// addRecentRemovals adds to d what earlier commits removed within the last day. A service counts once, and
+// not at all if it is back, as after the rollback of a commit that renamed it.
+func (r *renderer) addRecentRemovals(ctx context.Context, p *proposal, d *policy.Deletions) error {
+	if len(d.Services)+len(d.Stacks) == 0 { // nothing to judge, so no stack needs to be loaded
+		return nil
+	}
+	seen := slices.Clone(d.Services)
+	for _, removal := range recent(p.source.Status.Removed, r.now()) {
+		if id := removal.Service; id != "" {
+			back, err := r.isBack(ctx, p, id)
+			if err != nil {
+				return err
+			}
+			if back || slices.Contains(seen, id) {
+				continue
+			}
+			seen = append(seen, id)
+		}
+		d.RecentStacks += removal.Stacks
+		d.RecentServices += removal.Services
+	}
+	return nil
+}
+
+// isBack reports whether a service that an earlier commit removed exists after a proposal.
+func (r *renderer) isBack(ctx context.Context, p *proposal, id swarm.ServiceID) (bool, error) {
+	record, _ := p.view.Stack(id.Stack())
+	next := revisions.Base(record)
+	if record.Held() || record.AwaitsBuild() || record.Removing { // the removal may be yet to come
+		next = record.Head
+	}
+	stack, err := r.content(ctx, next.Content)
+	for _, c := range p.candidates {
+		if c.found.Name == id.Stack() && c.proceeds() && !c.onlyInPlan() {
+			stack = c.stack
+		}
+	}
+	if err != nil || stack == nil {
+		return false, err
+	}
+	_, found := stack.Service(id.Name())
+	return found, nil
 }
 
 // deployed returns the services that the removal of a stack ends. After a rollback, those are not the accepted ones.

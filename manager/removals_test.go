@@ -3,11 +3,15 @@ package manager
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 func TestServiceRemovalDoesNotWaitForStackRemoval(t *testing.T) {
@@ -39,5 +43,34 @@ func TestPlanOfADirectoryHasTheIDOfThePush(t *testing.T) {
 	s.push(map[string]string{"shop/compose.yaml": ""})
 	if p := result.Stacks[len(result.Stacks)-1].Problem; p == nil || p.Plan != s.asks("shop", "removes stack shop") {
 		t.Errorf("got the problem %+v", p)
+	}
+}
+
+func TestRolledBackRenameIsNoRemoval(t *testing.T) {
+	shop := func(names ...string) map[string]string {
+		text := "services:\n"
+		for _, name := range names {
+			text += "  " + name + ": {image: REGISTRY/web:1, deploy: {update_config: {monitor: 0s}, restart_policy: {condition: none}}}\n"
+		}
+		return map[string]string{"shop/compose.yaml": text}
+	}
+	for name, next := range map[string][]string{
+		"another rename":        {"site", "worker", "mail"},
+		"revert, other removal": {"web", "worker"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t)
+			s.image("1")
+			s.push(shop("web", "worker", "mail"))
+			s.healthy("shop")
+			s.withAgentPaused(func() {
+				s.fails = func(_ *store.View, task swarm.Task) bool { return task.Service.Name() == "app" }
+			})
+			s.wantOutcome(s.pushChange(shop("app", "worker", "mail")).ID, changelog.RolledBack)
+			s.wantExitCode(s.pushChange(shop(next...)), status.CodeHealthy)
+
+			s.pushAndSync(shop(slices.Delete(next, 1, 2)...))
+			s.asks("shop", "with this change, 2 of ")
+		})
 	}
 }

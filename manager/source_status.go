@@ -35,14 +35,30 @@ func (c *commit) status(source swarm.Source, seen, now time.Time) swarm.SourceSt
 	if c.asked == nil || !c.moved {
 		status.Scope = scope(source, c.revision)
 	}
-	if c.removals.Stacks+c.removals.Services > 0 {
-		status.Removed = append(status.Removed, c.removals)
-	}
+	status.Removed = append(status.Removed, c.itemizedRemovals()...)
 	if !seen.IsZero() {
 		status.Seen = seen
 		status.Problem, status.Since = problemSince(status, c.problem, now)
 	}
 	return status
+}
+
+// itemizedRemovals returns what the commit removes without approval. It names the services of stacks that
+// stay, because a rollback may bring those back.
+func (c *commit) itemizedRemovals() (all []swarm.Removal) {
+	rest := c.removals
+	for _, candidate := range c.candidates {
+		for _, id := range candidate.removedServices() {
+			if c.namesRemovals && candidate.problem == nil && rest.Services > 0 {
+				all = append(all, swarm.Removal{At: rest.At, Services: 1, Service: id})
+				rest.Services--
+			}
+		}
+	}
+	if rest.Stacks+rest.Services > 0 {
+		all = append(all, rest)
+	}
+	return all
 }
 
 // overtaken returns the most recent commits that this commit supersedes. They are recorded so that

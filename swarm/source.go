@@ -83,6 +83,9 @@ type Removal struct {
 	At       time.Time `cbor:"1,keyasint,omitzero"`
 	Stacks   int       `cbor:"2,keyasint,omitempty"`
 	Services int       `cbor:"3,keyasint,omitempty"`
+
+	// Service is set if the removal is that of one service from a stack that stays. Each has its own Removal.
+	Service ServiceID `cbor:"393,keyasint,omitempty" json:",omitempty"`
 }
 
 // Credential opens a repository. It is kept sealed and shown to nobody.

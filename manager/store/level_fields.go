@@ -323,6 +323,7 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.Route]("ServerName"):     swarm.IngressLevel,
 
 		fieldOf[swarm.StackRecord]("FormerNames"): swarm.ChangeLevel,
+		fieldOf[swarm.Removal]("Service"):         swarm.ChangeLevel,
 
 		fieldOf[swarm.Quarantined]("Manual"): swarm.ChangeLevel,
 
