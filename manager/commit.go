@@ -30,7 +30,8 @@ type commit struct {
 	problem    string              // what of the commit can't be read; the rest is accepted
 	cache      *sourceCache        // what to remember once the commit is accepted
 
-	inferred string // the environment, if the source selects none
+	inferred      string // the environment, if the source selects none
+	namesRemovals bool   // all managers can store swarm.Removal.Service
 }
 
 // A candidate is one stack of a commit on its way to being accepted.
@@ -71,6 +72,8 @@ type candidate struct {
 
 	approved bool // its risks were judged before
 
+	keepsBuildFailure bool // only its variables changed, and it still needs a build that has failed
+
 	// These describe a revision that was rendered before and is deployed by a command.
 	stored  bool
 	changes bool     // the command brings the revision; otherwise the stack has it already
@@ -94,6 +97,7 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 	if source.Environment == "" && a.store.Speaks(swarm.VariablesLevel) {
 		c.inferred = discovered.Environment
 	}
+	c.namesRemovals = a.store.Speaks(swarm.ChangeLevel)
 	old := a.caches[source.ID]
 	progress := a.progress(view, source, from, old)
 	c.cache.compared = a.compares()
@@ -302,6 +306,7 @@ func (c *candidate) acceptance(now time.Time) (store.AcceptStack, bool) {
 	}
 	if c.stack != nil {
 		accept.Transfer, accept.Retry = c.transfer, c.retriesVariables()
+		accept.KeepsBuildFailure = c.keepsBuildFailure && c.problem == nil
 	}
 	if c.stack != nil && !c.head.Unbuilt {
 		accept.Was = c.stack.Was

@@ -140,6 +140,9 @@ type AcceptStack struct {
 	Released bool `cbor:"240,keyasint,omitempty"` // Head has passed its gate
 	Retry    bool `cbor:"375,keyasint,omitempty"` // Head leaves the quarantine
 
+	// KeepsBuildFailure means that Head is unbuilt, and needs a build that the stack's problem reports as failed.
+	KeepsBuildFailure bool `cbor:"393,keyasint,omitempty"`
+
 	Joint swarm.Joint `cbor:"387,keyasint,omitzero"` // of Head; zero leaves the record's as it is
 
 	KeepsSpread bool `cbor:"130,keyasint,omitempty"` // sets StackRecord.KeepsSpread if Head is a new revision
@@ -238,6 +241,9 @@ type Operate struct {
 	Promote []string `cbor:"10,keyasint,omitempty"` // services whose canary ends now
 
 	Expedite *Expedite `cbor:"240,keyasint,omitempty"`
+
+	// EndApply returns a stack to git after a failed apply. It is the StackRecord.Version that this was decided on.
+	EndApply uint64 `cbor:"393,keyasint,omitempty"`
 
 	// PastBlocked lets Rollback restore stored variables also while the newest commit is blocked.
 	PastBlocked bool `cbor:"11,keyasint,omitempty"`

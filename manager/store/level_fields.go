@@ -323,8 +323,12 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.Route]("ServerName"):     swarm.IngressLevel,
 
 		fieldOf[swarm.StackRecord]("FormerNames"): swarm.ChangeLevel,
+		fieldOf[swarm.Removal]("Service"):         swarm.ChangeLevel,
 
 		fieldOf[swarm.Quarantined]("Manual"): swarm.ChangeLevel,
+
+		fieldOf[swarm.Applied]("Tentative"): swarm.ChangeLevel,
+		fieldOf[Operate]("EndApply"):        swarm.ChangeLevel,
 
 		fieldOf[AcceptStacks]("ScaleEnds"):      swarm.ChangeLevel,
 		fieldOf[Operate]("ScaleEnds"):           swarm.ChangeLevel,
@@ -334,6 +338,8 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.Rendered]("Uses"): swarm.ChangeLevel,
 		"variables.Set.Repeated":        swarm.ChangeLevel,
 		fieldOf[AcceptStack]("Retry"):   swarm.ChangeLevel,
+
+		fieldOf[AcceptStack]("KeepsBuildFailure"): swarm.ChangeLevel,
 
 		fieldOf[swarm.GenericResource]("Numbered"): 11,
 
