@@ -165,3 +165,17 @@ func TestASiteStaysUntilTheRemovalOfItsFailedReceiverIsApproved(t *testing.T) {
 	s.approve(plan)
 	s.until("the giver has dropped the site", func(v *store.View) bool { return serverOfSite(v) == "" })
 }
+
+func TestAStartedReceiverWaitsForTheRemovalOfItsGiver(t *testing.T) {
+	app := serviceWith("app", siteKeys)
+	s := siteBeforeMove(t, web("1", app))
+	s.requireSite()
+	must(t, s.manager.SetStopped(t.Context(), "data", true, "ana"))
+	s.until("data has stopped", func(v *store.View) bool { return backendOf(v, "data/web").ID == "" })
+	s.pushAndSync(map[string]string{"shop/compose.yaml": "", "data/compose.yaml": web("1", app)})
+	plan := s.asks("shop", "removed")
+	must(t, s.manager.SetStopped(t.Context(), "data", false, "ana"))
+	s.untilStatusReports("instead of data/app, because stack shop needs approval")
+	s.approve(plan)
+	s.untilServedBy("data/app")
+}

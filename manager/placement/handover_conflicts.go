@@ -15,24 +15,29 @@ func (h *handovers) obstacles() (found []string) {
 	own := h.stack.Record
 	for _, m := range h.incoming(except(h.wanted(own.Name, h.stack.Accepted), h.served(own))...) {
 		giver := h.record(m.from.service.Stack())
-		blocked := h.blockedState(giver)
-		loaded := giver.Head.Content != "" || !headFailed(giver)
-		waits := loaded && (blocked != "" || giver.Held() || giver.AwaitsBuild())
 		switch {
 		case !h.exclusive(m), h.returns(m), h.ceded(m):
 		case h.offered(m):
 			if rival := h.rival(m.to); rival != "" {
 				found = append(found, refusal(m.to, rival).Why)
 			}
-		case waits && h.gives(m, h.content(giver.Head)):
+		case h.givesLater(m):
 			found = append(found, fmt.Sprintf("%s still serves %s, because stack %s %s; see `gitswarm status %[3]s`",
-				m.from.service, m.from, giver.Name, cmp.Or(blocked, "has yet to deploy its change")))
+				m.from.service, m.from, giver.Name, cmp.Or(h.blockedState(giver), "has yet to deploy its change")))
 		case isRollback(own) && h.droppedInGit(m.to):
 			found = append(found, fmt.Sprintf("%s now serves %s; also roll back stack %s to a change before the move "+
 				"(see `gitswarm stack history %[3]s`), or revert the commit", m.from.service, m.from, giver.Name))
 		}
 	}
 	return slices.Compact(found)
+}
+
+// givesLater reports whether a giver's newest commit, which may remove the stack, drops a claim but is waiting.
+func (h *handovers) givesLater(m move) bool {
+	giver := h.record(m.from.service.Stack())
+	loaded := giver.Head.Content != "" || !headFailed(giver)
+	waits := h.blockedState(giver) != "" || giver.Held() || giver.AwaitsBuild()
+	return loaded && waits && h.gives(m, h.content(giver.Head))
 }
 
 // refusal fails the rollout of a second receiver before it starts anything. Its content is not quarantined,

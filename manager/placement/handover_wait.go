@@ -205,7 +205,7 @@ func (h *handovers) awaitedGivers(added []claim) (waits []swarm.Handover) {
 		case h.offered(m):
 			waits = append(waits, h.waitFor(giver, m))
 		case !h.exclusive(m):
-		case giver.Head.Content != "" && h.gives(m, h.content(giver.Head)):
+		case giver.Head.Content != "" && h.gives(m, h.content(giver.Head)), begun && h.givesLater(m):
 			waits = append(waits, h.waitFor(giver, m))
 		case begun: // otherwise the pre-flight checks report the conflict
 			why := fmt.Sprintf("%s still serves %s, and no longer gives it up", m.from.service, m.from)
