@@ -3,6 +3,7 @@ package operations
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -35,15 +36,13 @@ type push struct {
 	judged   bool // it has had a final outcome
 }
 
-// release describes what a stack's containers show of a commit. If it differs, the commit changes the stack.
-func (st stack) release() (text string) {
-	for _, name := range sortedKeys(st.services) {
-		s := st.services[name]
-		if text += " " + name + " level " + s["level"]; !s.has("tagvar") && s["tag"] == "bad" {
-			text += " broken"
-		}
-	}
-	return text
+// differsFrom reports whether a stack's containers must show that it has changed. A tag that is the default
+// of a variable may or may not apply, so moving a tag into such a default, or out of it, proves no change.
+func (st stack) differsFrom(other stack) bool {
+	breaks := func(s, other service) bool { return !s.has("tagvar") && s["tag"] == "bad" && other["tag"] != "bad" }
+	return !maps.EqualFunc(st.services, other.services, func(a, b service) bool {
+		return a["level"] == b["level"] && !breaks(a, b) && !breaks(b, a)
+	})
 }
 
 func (p *push) changesNoStack() bool {
@@ -63,7 +62,7 @@ func (w *world) stacksOf(p *push) (names []string) {
 		followed := slices.ContainsFunc(w.status.Sources, func(s api.Source) bool {
 			return (s.Environment == "staging") == strings.HasSuffix(name, stagingSuffix)
 		})
-		current := from[name].release() != to[name].release() && fmt.Sprint(to[name]) == fmt.Sprint(now[name])
+		current := from[name].differsFrom(to[name]) && fmt.Sprint(to[name]) == fmt.Sprint(now[name])
 		if followed && current && w.stack(name).Stopped == nil {
 			names = append(names, name)
 		}
@@ -356,9 +355,9 @@ func (w *world) checkPlanIDs() {
 		if planOf(st) == "" || !strings.Contains(st.Head, w.repo.head()) || w.local {
 			continue
 		}
-		key, now := planOf(st)+" of "+st.Name, w.git.deployed()[st.Name].release()
-		if was, shown := w.planned[key]; shown && w.applies("consent") && was != now {
-			w.fail("consent", "the plan %s stood for%s, and now stands for%s", key, was, now)
+		key, now := planOf(st)+" of "+st.Name, w.git.deployed()[st.Name]
+		if was, shown := w.planned[key]; shown && w.applies("consent") && was.differsFrom(now) {
+			w.fail("consent", "the plan %s stood for %v, and now stands for %v", key, was.services, now.services)
 		}
 		w.planned[key] = now
 	}

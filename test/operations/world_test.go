@@ -51,7 +51,7 @@ type world struct {
 	pushes    []*push
 	parents   map[string]string // by commit
 	outcomes  map[string]string // the final ones that history has shown
-	planned   map[string]string // the contents that each plan ID was shown for
+	planned   map[string]stack  // the contents that each plan ID was shown for
 	withdrawn map[string]bool   // domains that a commit has removed
 	reviewed  string            // the plan that was pending at the last rest
 
@@ -107,7 +107,7 @@ func newWorld(c cluster, dir, header string, p pace) *world {
 		variables: map[string]map[string]string{}, passwords: map[string]string{}, proven: map[string]string{},
 		specs: map[string][]string{}, reviews: map[string]*review{}, data: newData(), counts: map[string]int{},
 		zones: map[string]string{}, groups: map[string]string{}, checks: checkCounts{}, stoppedHealthy: map[string]bool{},
-		parents: map[string]string{}, outcomes: map[string]string{}, planned: map[string]string{},
+		parents: map[string]string{}, outcomes: map[string]string{}, planned: map[string]stack{},
 		withdrawn: map[string]bool{}, managers: managersOf(header), visitor: startVisitor(c, nil, nil),
 	}
 	w.nodes, w.local = parseHeader(header)
