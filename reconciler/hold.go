@@ -2,6 +2,7 @@ package reconciler
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -35,7 +36,7 @@ func (s *step) holdServices(services []*service) {
 	}
 }
 
-func (s *step) discardExtra(sv *service) {
+func (s *changes) discardExtra(sv *service) {
 	for _, st := range sv.extra {
 		s.discard(st)
 	}
@@ -64,9 +65,18 @@ func (s *situation) scaledAway(t *task) bool {
 	return scaled && (replicas == 0 || removed)
 }
 
-// leaveRest keeps the replicas that are not wanted, or not wanted now, as they
-// are. One that began to go goes on.
+// servesWithoutExtra reports whether every replica that stays serves, and not with a revision that has failed.
+func (sv *service) servesWithoutExtra() bool {
+	serves := func(t *task) bool { return t.staying() && t.healthy() && (!sv.back || t.Spec == sv.want.Spec) }
+	return !slices.ContainsFunc(sv.replicas, func(st *replica) bool { return !st.any(serves) })
+}
+
+// leaveRest keeps the replicas that are not wanted, or not wanted now, as they are. One that began to go
+// goes on, and an operator's scale does not wait for the rest of the rollout.
 func (s *changes) leaveRest(sv *service) {
+	if s.scaled(sv) && sv.servesWithoutExtra() {
+		s.discardExtra(sv)
+	}
 	for _, st := range sv.kept {
 		s.pushGoers(st)
 	}
