@@ -49,6 +49,9 @@ func (s *changes) describeBlocker(g *quorumGroup, st *replica) (state, remedy st
 	if next := st.newest((*task).holding); next != nil && next.unplaced() {
 		return "which has no node", "`gitswarm status " + string(id.Stack()) + "` shows why"
 	}
+	if added := !st.occupied(); added && s.awaitsPromotion(st.service) { // it starts after the promotion
+		return "", ""
+	}
 	if !st.wanted() || s.begins(st) || s.begun(st) && s.tolerated(st) == nil || s.ownerIsReplaced(g, st) {
 		return "", ""
 	}
