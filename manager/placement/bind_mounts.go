@@ -45,11 +45,21 @@ func pinToWorkTree(w *scheduler.Wanted, view *store.View, stackView reconciler.V
 	}
 }
 
-// homeNode returns the node where a replica last ran. One that has never run takes the node of the
-// service that wrote its data directory, which it may be the new name of.
+// homeNode returns the node where a replica last ran with its host directories. A revision without them, as
+// before a rollback, may have run elsewhere. A replica that has never run takes the node of the service that
+// wrote its data directory, which it may be the new name of.
 func homeNode(stackView reconciler.View, service swarm.Service, slot int) swarm.NodeID {
-	own := lastRunNode(stackView.Tasks, func(t *swarm.Task) bool { return t.Service.Name() == service.Name && t.Slot == slot })
-	directories := service.DataDirectories()
+	isReplica := func(t *swarm.Task) bool { return t.Service.Name() == service.Name && t.Slot == slot }
+	folders, directories := service.WrittenFolders(), service.DataDirectories()
+	mayHaveWritten := func(t *swarm.Task) bool {
+		former, known := ServiceOf(stackView, *t)
+		return !known || slices.ContainsFunc(former.WrittenFolders(), func(path string) bool { return slices.Contains(folders, path) })
+	}
+	own := lastRunNode(stackView.Tasks, isReplica)
+	served := func(t swarm.Task) bool { return isReplica(&t) && t.Spec == service.Spec && !t.Status.Healthy.IsZero() }
+	if len(folders) > 0 && slices.ContainsFunc(stackView.Tasks, served) {
+		own = lastRunNode(stackView.Tasks, func(t *swarm.Task) bool { return isReplica(t) && mayHaveWritten(t) })
+	}
 	if own != "" || len(directories) == 0 {
 		return own
 	}

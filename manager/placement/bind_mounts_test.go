@@ -108,3 +108,32 @@ func TestRunUsesNodeWithServiceBindMounts(t *testing.T) {
 		}
 	}
 }
+
+func TestARollbackReturnsToTheNodeOfItsHostDirectory(t *testing.T) {
+	database := func(spec swarm.Digest, kind swarm.MountKind, source string) swarm.Service {
+		mounts := []swarm.Mount{{Kind: kind, Source: source, Target: "/data"}}
+		return swarm.Service{Name: "db", Spec: spec, Replicas: 1, Task: swarm.TaskSpec{Mounts: mounts}}
+	}
+	served := func(spec swarm.Digest, node swarm.NodeID, second int64) swarm.Task {
+		at := time.Unix(second, 0)
+		return swarm.Task{Service: "shop/db", Slot: 1, Spec: spec, Node: node, Created: at, Status: swarm.TaskStatus{Healthy: at}}
+	}
+	healthy := database("old", swarm.MountBind, "/mnt/db")
+	for name, test := range map[string]struct {
+		failed swarm.Service
+		want   swarm.NodeID
+	}{
+		"the failed revision had a volume":          {database("new", swarm.MountVolume, "data"), "n1"},
+		"the failed revision had another directory": {database("new", swarm.MountBind, "/mnt/other"), "n1"},
+		"the failed revision wrote the directory":   {database("new", swarm.MountBind, "/mnt/db"), "n2"},
+	} {
+		view := reconciler.View{
+			Healthy:  &swarm.Stack{Services: []swarm.Service{healthy}},
+			Accepted: &swarm.Stack{Services: []swarm.Service{test.failed}},
+			Tasks:    []swarm.Task{served("old", "n1", 1), served("new", "n2", 2)},
+		}
+		if got := homeNode(view, healthy, 1); got != test.want {
+			t.Errorf("%s: the replica returns to %s, want %s", name, got, test.want)
+		}
+	}
+}
