@@ -72,6 +72,9 @@ func (s *comparison) before(st *replica, g target) *task {
 // the task that it restarts or moves, else those of the rollout that runs.
 func (s *comparison) origin(st *replica, g target) (swarm.Revision, uint64) {
 	r := s.rollout
+	if g.byOperator {
+		return r.From.Revision, 0
+	}
 	last := st.newest(func(t *task) bool { return t.live() && !t.asked() && s.moves(t, g) })
 	if last == nil {
 		last = s.lastOf(st, g)

@@ -36,6 +36,17 @@ func (s *step) holdServices(services []*service) {
 	}
 }
 
+// tendWhileWaiting keeps a replica as it is. One that an operator has added to a service which the rollout
+// does not change starts without the rollout.
+func (s *changes) tendWhileWaiting(st *replica) {
+	sv, own := st.service, s.own(st)
+	if added := own.def == nil && s.scaled(sv); added && !sv.changed() && !sv.ends {
+		s.tend(st, target{def: sv.from, generation: sv.generation, byOperator: true}, true)
+		return
+	}
+	s.tend(st, own, false)
+}
+
 func (s *changes) discardExtra(sv *service) {
 	for _, st := range sv.extra {
 		s.discard(st)

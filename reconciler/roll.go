@@ -110,7 +110,7 @@ func (s *step) wait(why string) {
 			if prepared && s.serves(st) {
 				continue // the obstacle may be this very task
 			}
-			s.tend(st, s.own(st), false)
+			s.tendWhileWaiting(st)
 		}
 		if s.scaled(sv) {
 			s.discardExtra(sv)

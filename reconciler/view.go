@@ -235,4 +235,5 @@ type target struct {
 	generation uint64
 	ends       bool // a task of it is meant to end
 	anywhere   bool // its node is not held against a task
+	byOperator bool // a new task of it does not begin the rollout
 }
