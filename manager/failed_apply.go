@@ -70,7 +70,9 @@ func isRolledBackApply(record swarm.StackRecord) bool {
 	rolledBack := rollout.Phase == swarm.PhaseRolledBack && rollout.Groups == nil &&
 		rollout.To.Content == record.Accepted.Content && record.Accepted.Revision != record.Healthy.Revision
 	mayProceed := !rollout.Again.IsZero() || rollout.Withdrawn || record.Held() || record.AwaitsBuild()
-	return record.Applied != nil && record.Applied.Tentative && rolledBack && !mayProceed
+	// A giver returns only while its receiver has the failed content, and counts as successful until then.
+	moves := len(record.Joint.Commits) > 0
+	return record.Applied != nil && record.Applied.Tentative && rolledBack && !mayProceed && !moves
 }
 
 // endFailedApply waits for the other stacks of the apply, and changes nothing if one of them has failed too.
