@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/singlewriter"
 	"github.com/gitswarm/gitswarm/manager/internal/guard"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -99,6 +100,7 @@ func (r *renderer) guardData(ctx context.Context, p *proposal) (failed error) {
 		}
 		change := p.guardedChange(c)
 		change.Running, change.Mounted = c.withoutTakenDown(runningServices(p.view, c.record, c.before, c.accepted)), mounted
+		change.Running = withDivergedWriters(p.view, c, change.Running)
 		change.Running = r.withLeftoverWriters(ctx, p.view, c.record, change.Running)
 		if change.Resumed && p.baseFailedSinceAdmission(c.record) {
 			change.Running = withoutApprovedRemovals(change.Running, c.accepted, c.stack)
@@ -131,6 +133,22 @@ func runningServices(view *store.View, record swarm.StackRecord, base, accepted 
 		}
 	}
 	return &mixed
+}
+
+// withDivergedWriters adds the writers that a failed rollback has left on the data of the failed revision.
+// Their healthy definitions stay listed, because both sets of data have writes that the other lacks.
+func withDivergedWriters(view *store.View, c *candidate, running *swarm.Stack) *swarm.Stack {
+	if running == nil || c.record.Rollout.Phase != swarm.PhaseFailed {
+		return running
+	}
+	all, tasks := *running, view.Tasks(c.record.Name)
+	for _, w := range guard.WritersOf(c.accepted) {
+		healthy, existed := c.healthy.Service(w.Service.Name)
+		if existed && len(singlewriter.Diverged(c.record.Rollout, &healthy, w.Service, tasks)) > 0 {
+			all.Services = append(slices.Clip(all.Services), *w.Service)
+		}
+	}
+	return &all
 }
 
 // withLeftoverWriters adds the writers that a stack still runs from earlier attempts, if it has never been

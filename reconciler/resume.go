@@ -1,9 +1,11 @@
 package reconciler
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/singlewriter"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -27,7 +29,28 @@ func (s *situation) interrupted(phase swarm.Phase) bool {
 // continuesRollback reports whether a replica keeps trying to run the last healthy revision after
 // the rollback failed. A replica that serves the failed revision is left alone until it resumes.
 func (s *judgement) continuesRollback(st *replica) bool {
-	return st.service.back && s.interrupted(swarm.PhaseFailed) && s.mine(st, false, s.view.Record.Suspended == "")
+	resumable := st.service.back && s.interrupted(swarm.PhaseFailed) && !s.diverged(st)
+	return resumable && s.mine(st, false, s.view.Record.Suspended == "")
+}
+
+// diverged reports whether a replica has written data since the rollback failed that the healthy revision
+// does not mount. Only a change that passes the data guard may take it away from that data.
+func (s *situation) diverged(st *replica) bool {
+	tasks := make([]swarm.Task, len(st.tasks))
+	for i, t := range st.tasks {
+		tasks[i] = t.Task
+	}
+	return st.service.back && len(singlewriter.Diverged(s.rollout, st.service.from, st.service.to, tasks)) > 0
+}
+
+// firstDiverged returns a replica that keeps a failed rollback from resuming, or nil.
+func (s *situation) firstDiverged() *replica {
+	for _, sv := range s.services {
+		if i := slices.IndexFunc(sv.replicas, s.diverged); i >= 0 {
+			return sv.replicas[i]
+		}
+	}
+	return nil
 }
 
 // resumeRollback starts a rollout that finishes a failed rollback, once every replica that the
@@ -38,6 +61,11 @@ func (s *step) resumeRollback() {
 		return
 	}
 	if slices.ContainsFunc(s.services, func(sv *service) bool { return slices.ContainsFunc(sv.replicas, s.delaysRollback) }) {
+		return
+	}
+	if st := s.firstDiverged(); st != nil {
+		r.Why = fmt.Sprintf("the rollback was interrupted, and finishing it would hide what %s has written since; "+
+			"run `gitswarm retry %s` to keep that data, or `gitswarm rollback %[2]s`", st.name(), s.view.Record.Name)
 		return
 	}
 	r.ID, r.Phase, r.Failed = r.ID+1, swarm.PhaseRollingBack, nil
