@@ -3,8 +3,10 @@ package manager
 import (
 	"context"
 	"errors"
+	"maps"
 	"time"
 
+	"github.com/gitswarm/gitswarm/manager/internal/history"
 	"github.com/gitswarm/gitswarm/manager/internal/joint"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -31,6 +33,13 @@ func (r *renderer) guardMoves(ctx context.Context, p *proposal) (err error) {
 			continue
 		}
 		since := lastDeployed(c.record, c.head.Revision)
+		// An unreadable archive must not block a rollback either.
+		removed, _ := history.Reader{State: p.view, Blobs: r.blobs}.RemovedBeside(ctx, c.record)
+		maps.DeleteFunc(removed, func(_ swarm.Revision, name swarm.StackName) bool {
+			giver, exists := p.view.Stack(name)
+			return exists && (!isLeaving(giver) || giver.Joint.MayReturn())
+		})
+		c.ask("", joint.Orphaned(lost, c.record, since, removed, loadRetained)...)
 		for other := range p.view.EachStack() {
 			returnsItself := other.Joint.MayReturn()
 			if other.Name == c.found.Name || other.Preview != nil || isLeaving(*other) || returnsItself {

@@ -30,6 +30,20 @@ func TestRollingBackTheReceiverOfADatabaseAsksFirst(t *testing.T) {
 	s.databaseRunsIn("shop", "data")
 }
 
+func TestRollingBackTheReceiverOfARemovedStackAsksFirst(t *testing.T) {
+	s := siteBeforeMove(t, withDatabase("{}"))
+	s.pushAndApprove(map[string]string{"shop/compose.yaml": "", "data/compose.yaml": withDatabase(wasShopVolume)})
+	s.databaseRunsIn("data", "data")
+	s.until("shop is gone", func(view *store.View) bool {
+		_, exists := view.Stack("shop")
+		return !exists
+	})
+
+	_, err := s.manager.Rollback(t.Context(), "data", "", "ana")
+	s.planIn(err, "which removed stack shop, and goes offline unless you revert that commit instead")
+	s.databaseRunsIn("data", "data")
+}
+
 func TestRollingBackANewSiteNeedsNoApproval(t *testing.T) {
 	s := handoverSite(t)
 	s.pushMove(map[string]string{

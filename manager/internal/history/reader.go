@@ -45,6 +45,20 @@ func (r Reader) Change(ctx context.Context, id changelog.ID) (*changelog.Change,
 	return nil, nil
 }
 
+// RemovedBeside returns a stack that each of a stack's recent commits has removed, if there is one.
+func (r Reader) RemovedBeside(ctx context.Context, stack swarm.StackRecord) (map[swarm.Revision]swarm.StackName, error) {
+	changes, err := r.changes(ctx, keysOf(stack), math.MaxUint64, pageRows)
+	removed := make(map[swarm.Revision]swarm.StackName)
+	for _, c := range changes {
+		for _, part := range c.Parts {
+			if part.Removes && part.Key != changelog.KeyOf(stack) {
+				removed[c.Revision] = part.Stack
+			}
+		}
+	}
+	return removed, err
+}
+
 // keysOf returns the keys of the changes that a stack's history lists.
 func keysOf(stack swarm.StackRecord) []string {
 	return []string{changelog.KeyOf(stack), changelog.SourceKey(stack.Source)}

@@ -88,10 +88,35 @@ func Stranded(
 		if losesData {
 			remedy = "until you also roll that stack back to " + to
 		}
-		risks = append(risks, swarm.Risk{
-			Code: swarm.RiskUndoneMove, Service: loss.Service, Data: cmp.Or(loss.Address, loss.Data),
-			Text: fmt.Sprintf("%s has moved here from stack %s, and goes offline %s", loss, giver, remedy),
-		})
+		risks = append(risks, loss.risk(fmt.Sprintf("%s has moved here from stack %s, and goes offline %s", loss, giver, remedy)))
 	}
 	return risks
+}
+
+// Orphaned returns a risk for each loss that a stack gained since a time, in a commit that removed another stack.
+// That stack's revisions are gone, so it is presumed to be the giver, and no rollback returns the loss to it.
+func Orphaned(
+	lost []Loss, record swarm.StackRecord, since time.Time,
+	removed map[swarm.Revision]swarm.StackName, load func(swarm.Rendered) *swarm.Stack,
+) (risks []swarm.Risk) {
+	for _, loss := range lost {
+		var gainedBy swarm.Revision
+		for _, ended := range record.History {
+			if !ended.Began.After(since) || ended.Phase == swarm.PhaseHealthy && !loss.isIn(load(ended.To)) {
+				break
+			}
+			if removed[ended.To.Revision] != "" || ended.Phase == swarm.PhaseHealthy { // a later commit may have completed it
+				gainedBy = ended.To.Revision
+			}
+		}
+		if giver := removed[gainedBy]; giver != "" {
+			risks = append(risks, loss.risk(fmt.Sprintf("%s came with %s, which removed stack %s, and goes offline "+
+				"unless you revert that commit instead", loss, gainedBy.Short(), giver)))
+		}
+	}
+	return risks
+}
+
+func (l Loss) risk(text string) swarm.Risk {
+	return swarm.Risk{Code: swarm.RiskUndoneMove, Service: l.Service, Data: cmp.Or(l.Address, l.Data), Text: text}
 }
