@@ -10,7 +10,9 @@ import "github.com/gitswarm/gitswarm/swarm"
 func Desires(tasks []swarm.Task, service swarm.ServiceID, reason string) []swarm.Desire {
 	var desires []swarm.Desire
 	for _, task := range tasks {
-		if task.Service == service && !task.Job && !task.Status.State.Live() && task.Excused == "" {
+		// A task that was stopped on request needs no excuse, and must still show what a stopped stack ran.
+		exited := !task.Status.State.Live() && task.Desired <= swarm.DesiredRun
+		if task.Service == service && !task.Job && exited && task.Excused == "" {
 			desires = append(desires, swarm.Desire{Task: task.ID, Excused: reason})
 		}
 	}
