@@ -71,6 +71,22 @@ func TestOnlyARiskThatArisesDuringAWaitNeedsAnotherApproval(t *testing.T) {
 	}
 }
 
+func TestApprovalOfACommitThatHasNotStartedDoesNotCoverAnotherMount(t *testing.T) {
+	s := siteWithData(t)
+	must(t, s.manager.Suspend(t.Context(), "shop", "sale", "ana"))
+	s.pushAndSync(map[string]string{"shop/compose.yaml": volumeCalled("new", "")})
+	s.approve(s.asks("shop", "shop/pg"))
+
+	s.image("2")
+	sameMount := strings.Replace(volumeCalled("new", ""), "web:1", "web:2", 1)
+	s.pushAndSync(map[string]string{"shop/compose.yaml": sameMount})
+	if problem := s.record("shop").Problem; problem != nil {
+		t.Fatalf("the approved mount is questioned again: %s", problem.Text)
+	}
+	s.pushAndSync(map[string]string{"shop/compose.yaml": volumeCalled("third", "")})
+	s.asks("shop", "remains in volume shop/pg")
+}
+
 func TestHeldRemovalWithANewRiskNeedsAnotherApproval(t *testing.T) {
 	s := siteOnSecondVolume(t)
 	s.pushAndSync(map[string]string{"gitswarm.yaml": listingWithWindow(time.Hour, "{path: keep}")})

@@ -3,6 +3,7 @@ package guard
 import (
 	"cmp"
 	"fmt"
+	"path"
 	"slices"
 
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
@@ -19,7 +20,7 @@ func (k Cluster) CheckData(c Change) []Question {
 }
 
 func (k Cluster) hiddenData(c Change) (found []Question) {
-	for _, risk := range policy.StorageRisks(c.Running, cmp.Or(c.Mounted, c.Next), policy.Storage{
+	for _, risk := range policy.StorageRisks(c.withUnprovenSwitches(), cmp.Or(c.Mounted, c.Next), policy.Storage{
 		Where:     k.HoldsData,
 		Continued: func(mount swarm.Mount) bool { return k.continues(c, mount) },
 		WorkTree:  c.WorkTree,
@@ -29,6 +30,38 @@ func (k Cluster) hiddenData(c Change) (found []Question) {
 		found = append(found, Question{risk, revert})
 	}
 	return found
+}
+
+// withUnprovenSwitches returns Running with the healthy services that an unfinished revision takes away from
+// their data, if the change mounts yet something else there. The approval of that revision does not cover
+// this, and what it mounts may not hold any data yet.
+func (c Change) withUnprovenSwitches() *swarm.Stack {
+	if c.Running == nil || c.Healthy == nil {
+		return c.Running
+	}
+	all := *c.Running
+	for _, healthy := range c.Healthy.Services {
+		approved, wasKept := c.Before.Service(healthy.Name)
+		next, stays := c.Next.Service(healthy.Name)
+		changesAgain := func(m swarm.Mount) bool {
+			unproven := c.dataAt(approved, m.Target)
+			return unproven != c.dataAt(healthy, m.Target) && (unproven != c.dataAt(next, m.Target) || stays != wasKept)
+		}
+		if slices.ContainsFunc(healthy.Task.Mounts, changesAgain) {
+			all.Services = append(slices.Clip(all.Services), healthy)
+		}
+	}
+	return &all
+}
+
+// dataAt identifies the files that a service writes at a mount point, or returns "".
+func (c Change) dataAt(service swarm.Service, target string) string {
+	for _, m := range service.Task.Mounts {
+		if data := m.WrittenData(c.Stack); m.Target == target && data != "" {
+			return path.Join(data, m.Subpath)
+		}
+	}
+	return ""
 }
 
 // namesAfter names the volumes that a change adds as its files do. The others keep their current names.
