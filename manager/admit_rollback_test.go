@@ -57,6 +57,21 @@ func TestRollingBackANewSiteNeedsNoApproval(t *testing.T) {
 	s.rollBack("other")
 }
 
+func TestRestartsDoNotDisplaceThePreviousRelease(t *testing.T) {
+	s := siteBeforeMove(t, web("1", ""))
+	first := s.record("shop").Healthy.Revision
+	s.image("2")
+	s.pushAndSync(map[string]string{"shop/compose.yaml": web("2", "")})
+	s.rolloutEnds(2, swarm.PhaseHealthy)
+	for i := range uint64(swarm.HistoryLimit) {
+		must(t, s.manager.operate(t.Context(), "ana", store.Operate{Stack: "shop", Restart: []string{"web"}}))
+		s.rolloutEnds(3+i, swarm.PhaseHealthy)
+	}
+	if to, err := s.manager.Rollback(t.Context(), "shop", "", "ana"); err != nil || to != first {
+		t.Errorf("rolled back to %q instead of %q: %v", to, first, err)
+	}
+}
+
 func TestARollbackAfterAFailureKeepsItsReason(t *testing.T) {
 	s := siteBeforeMove(t, web("1", serviceWith("app", "")))
 	s.withAgentPaused(func() {

@@ -185,6 +185,9 @@ func (a *advancer) assignResources(ctx context.Context, view *store.View, stackV
 		clearRuns(view, &decide.Decision, slices.DeleteFunc(runs, swarm.Task.IsPreStart))
 	}
 	decide.EndScale = endedScales(stackView, decision)
+	if decision.Ended != nil && a.store.Speaks(swarm.ChangeLevel) {
+		decide.Evict = revisions.Redundant(stackView.Record.History)
+	}
 	if err := a.storePartialRollback(ctx, &decide); err != nil {
 		return decide, err
 	}

@@ -199,6 +199,9 @@ type Decide struct {
 
 	EndScale []string `cbor:"375,keyasint,omitempty"` // services whose StackRecord.ScaleEnds have become healthy
 
+	// Evict is the ID of the rollout that makes room in a full history. Without it, the oldest one does.
+	Evict uint64 `cbor:"376,keyasint,omitempty"`
+
 	// Undisturbed voids the decision if one of these tasks has ended, or was asked to stop or reload.
 	Undisturbed []swarm.TaskID `cbor:"7,keyasint,omitempty"`
 

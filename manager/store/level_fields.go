@@ -326,6 +326,7 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.Removal]("Service"):         swarm.ChangeLevel,
 
 		fieldOf[swarm.Quarantined]("Manual"): swarm.ChangeLevel,
+		fieldOf[Decide]("Evict"):             swarm.ChangeLevel,
 
 		fieldOf[swarm.Applied]("Tentative"): swarm.ChangeLevel,
 		fieldOf[Operate]("EndApply"):        swarm.ChangeLevel,

@@ -80,3 +80,19 @@ func RolledBackVariables(record swarm.StackRecord) bool {
 	return record.Accepted.Revision == healthy.Revision && record.Accepted.Variables != healthy.Variables &&
 		slices.ContainsFunc(record.Quarantine, func(q swarm.Quarantined) bool { return q.Content == healthy.Content })
 }
+
+// Redundant returns the ID of the oldest rollout in a full history that only repeated the one before it, as a
+// restart does, or zero. Evicting it keeps regular restarts from displacing the targets for a rollback.
+func Redundant(history []swarm.Ended) uint64 {
+	if len(history) < swarm.HistoryLimit {
+		return 0
+	}
+	for i := len(history) - 2; i >= 0; i-- {
+		ended, previous := history[i], history[i+1]
+		bothHealthy := ended.Phase == swarm.PhaseHealthy && previous.Phase == swarm.PhaseHealthy
+		if bothHealthy && ended.To.Content == previous.To.Content {
+			return ended.ID
+		}
+	}
+	return 0
+}
