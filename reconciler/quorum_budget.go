@@ -97,6 +97,9 @@ func (s *judgement) withinBudget(st *replica) bool {
 			return s.takesOver(blocker, st)
 		}
 		for _, other := range g.replicas {
+			if st.wanted() && !other.wanted() && s.isReturning(other) {
+				return false
+			}
 			if t := other.newest((*task).available); t != nil && other != st && s.now.Before(s.stableAt(t)) {
 				s.ask(s.stableAt(t))
 				return false
@@ -104,6 +107,22 @@ func (s *judgement) withinBudget(st *replica) bool {
 		}
 	}
 	return true
+}
+
+// isReturning reports whether a member is starting again after a drain or the loss of its node. One that a
+// rollout removes counts toward the quorum until then, so it is worth waiting for, up to its progress deadline.
+func (s *judgement) isReturning(st *replica) bool {
+	t := st.newest((*task).staying)
+	if t == nil || !t.Status.Healthy.IsZero() || !s.nodeIsUp(t.Node) || st.service.want == nil {
+		return false
+	}
+	previous := st.newest(func(old *task) bool { return old != t && old.Node != "" })
+	if previous == nil || previous.Excused == "" {
+		return false
+	}
+	until := t.Status.Since.Add(deadline(st.service))
+	s.ask(until)
+	return s.now.Before(until)
 }
 
 // takesOver reports whether an existing member cannot start again until a removed one has released its data.
