@@ -22,6 +22,9 @@ const maxUnreported = 500
 
 // A report is the leader's state for the commit statuses of one source.
 type report struct {
+	source  swarm.Source // as last seen in the store
+	removed time.Time    // when the source was first missing; zero while it exists
+
 	progress swarm.StatusProgress
 	unsaved  bool // the store lacks a part of progress that a new leader needs
 
@@ -41,7 +44,6 @@ type statusPass struct {
 	*Reporter
 	*report
 	view     *store.View
-	source   swarm.Source
 	contents func(context.Context, swarm.Digest) (*swarm.Stack, error)
 	client   *forge.Repository // created on first use
 	poll     bool              // another pass is needed even if the store does not change
@@ -56,13 +58,24 @@ func (r *Reporter) Lead(ctx context.Context, contents func(context.Context, swar
 		reports = make(map[swarm.SourceID]*report)
 		for _, source := range sources {
 			reports[source.ID] = cmp.Or(previous[source.ID], &report{progress: source.Statuses})
+			reports[source.ID].source = source
+			delete(previous, source.ID)
 		}
 		// The oldest source is the first to choose its status name.
 		slices.SortStableFunc(sources, func(a, b swarm.Source) int { return a.Created.Compare(b.Created) })
 		for _, source := range sources {
 			controller.Step(ctx, 0)
-			pass := statusPass{Reporter: r, report: reports[source.ID], view: view, source: source, contents: contents}
+			pass := statusPass{Reporter: r, report: reports[source.ID], view: view, contents: contents}
 			if pass.run(ctx, reports); pass.poll {
+				requeueAt = r.Store.Now().Add(statusInterval)
+			}
+		}
+		for _, id := range slices.Sorted(maps.Keys(previous)) {
+			pass := statusPass{Reporter: r, report: previous[id], view: view}
+			if pass.drain(ctx, reports) {
+				reports[id] = pass.report
+			}
+			if pass.poll {
 				requeueAt = r.Store.Now().Add(statusInterval)
 			}
 		}
@@ -180,7 +193,9 @@ func (p *statusPass) postDue(ctx context.Context) {
 	maps.DeleteFunc(p.posted, func(commit string, _ forge.CommitState) bool {
 		return commit != p.head.Commit() && !p.isQueued(commit)
 	})
-	p.recordError(ctx, p.source, err)
+	if p.removed.IsZero() {
+		p.recordError(ctx, p.source, err)
+	}
 	busy := p.rateLimit.observeRateLimit(err, time.Now())
 	if err == nil || ctx.Err() != nil {
 		return
@@ -243,8 +258,13 @@ func (p *statusPass) update(ctx context.Context, revision swarm.Revision) (open 
 // updateUnrecorded is update for a commit that was read while an older manager voted, or whose record is no
 // longer among the recent ones. It is judged by its stacks, for as long as they have no newer commit.
 func (p *statusPass) updateUnrecorded(ctx context.Context, revision swarm.Revision, shown forge.CommitState) (open bool, err error) {
-	if shown.State == forge.Success {
+	switch removed := !p.removed.IsZero(); {
+	case shown.State == forge.Success, removed && shown.State != forge.Pending:
 		return false, nil
+	case removed:
+		wanted := commitStatus{state: forge.Failure, plain: "superseded", text: "the source was removed"}
+		wanted.Canceled = true
+		return false, p.post(ctx, revision.Commit(), wanted)
 	}
 	snap := p.snapshot(ctx, p.source, p.contents)
 	snap.Sources[0].Status.Head = revision
