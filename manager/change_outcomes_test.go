@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -148,10 +149,43 @@ func TestASkippedCommitIsSupersededOnlyWhereItWasChangedAgain(t *testing.T) {
 	first := s.pushChange(map[string]string{"shop/compose.yaml": web("missing", ""), "blog/compose.yaml": web("1", limit)})
 	s.pushChange(map[string]string{"shop/compose.yaml": web("1", limit), "wiki/compose.yaml": web("1", limit)})
 
-	names, err := s.manager.ChangedAgain(t.Context(), s.source, first.Revision)
+	names, err := s.manager.ChangedAgain(t.Context(), s.source, first.Revision, "")
 	if err != nil || len(names) != 1 || names[0] != "shop" {
 		t.Errorf("changed again: %v, %v; want shop", names, err)
 	}
+}
+
+func TestASkippedCommitIsSupersededWhereItsContentNeverRan(t *testing.T) {
+	s := newSite(t)
+	s.image("1")
+	s.push(map[string]string{"shop/compose.yaml": web("1", ""), "blog/compose.yaml": web("1", ""), "wiki/compose.yaml": "invalid"})
+	s.healthy("shop")
+	s.healthy("blog")
+	commit := func(files map[string]string) swarm.Revision {
+		s.push(files)
+		return swarm.NewRevision("main", s.head())
+	}
+	s.git(s.repo, "clone", "-q", ".", ".git/draft") // so that one fetch brings all commits
+	watched := s.repo
+	s.repo += "/.git/draft"
+	broken := commit(map[string]string{"shop/compose.yaml": web("missing", ""), "extra/compose.yaml": web("missing", "")})
+	readme := commit(map[string]string{"README": "text"})
+	fixed := web("1", "    mem_limit: 64m\n")
+	commit(map[string]string{"shop/compose.yaml": fixed, "blog/compose.yaml": fixed, "wiki/compose.yaml": fixed, "extra/compose.yaml": ""})
+	s.git(watched, "pull", "-q", "--ff-only", s.repo)
+	s.synced()
+
+	want := func(skipped swarm.Revision, named swarm.StackName, want ...swarm.StackName) {
+		t.Helper()
+		if got, err := s.manager.ChangedAgain(t.Context(), s.source, skipped, named); err != nil || !slices.Equal(got, want) {
+			t.Errorf("changed again: %v, %v; want %v", got, err, want)
+		}
+	}
+	want(broken, "", "extra", "shop")
+	want(readme, "")
+	want(readme, "shop", "shop") // inherited from a skipped commit
+	want(readme, "wiki", "wiki") // inherited from a failed commit
+	want(readme, "blog")
 }
 
 func TestAHeldWaitNamesThePlanOfTheStackThatHoldsIt(t *testing.T) {

@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"context"
 	"fmt"
 	"net/url"
 	"path"
@@ -24,6 +25,12 @@ func search(view *store.View, source swarm.Source) gitsync.Search {
 		Path: source.Path, Environment: source.Environment, Rule: source.Discovery, Repository: repositoryName(source.URL), Known: known,
 		Infer: true, Previous: source.Status.Environment,
 	}
+}
+
+// ChangedAgain returns the stacks whose version in a skipped commit was replaced before it could be deployed.
+func (m *Manager) ChangedAgain(ctx context.Context, id swarm.SourceID, skipped swarm.Revision, named swarm.StackName) ([]swarm.StackName, error) {
+	source, _ := m.store.View().Source(id)
+	return m.repositories.ChangedAgain(ctx, source, m.SearchOf(source), skipped, named)
 }
 
 // repositoryName is the last part of a repository's URL: "shop" of

@@ -51,12 +51,14 @@ type branchCheck struct {
 }
 
 // confirm reports whether an outcome stands. Otherwise it has learned something, and the goal must be
-// judged again. Only a success depends on the repository being reachable.
+// judged again. Only a success or a missing stack depends on the repository being reachable.
 func (c *branchCheck) confirm(ctx context.Context, snap Snapshot, outcome Outcome, seen *status.Progress) (bool, error) {
 	record, named := snap.Record(c.goal.Stack)
+	missing := !named && outcome.Code == status.CodeError // a skipped commit may have had the stack
 	for _, source := range snap.Sources {
 		passed := seen.Reached(source.ID) && !status.Matches(source.Status.Head, c.goal.Revision)
-		if !passed || source.Suspended != "" || named && record.Source != source.ID {
+		unrelated := named && record.Source != source.ID || c.goal.Source != "" && c.goal.Source != source.ID
+		if !passed || source.Suspended != "" || unrelated {
 			continue
 		}
 		if !c.fetched[source.ID] {
@@ -64,7 +66,7 @@ func (c *branchCheck) confirm(ctx context.Context, snap Snapshot, outcome Outcom
 			c.fetched[source.ID] = err == nil
 			return false, err
 		}
-		if outcome.Code != CodeHealthy || c.searched[source.ID] {
+		if outcome.Code != CodeHealthy && !missing || c.searched[source.ID] {
 			continue
 		}
 		if err := c.search(ctx, snap, source.ID, seen); err != nil {
@@ -78,7 +80,7 @@ func (c *branchCheck) confirm(ctx context.Context, snap Snapshot, outcome Outcom
 }
 
 // search looks for the commit in a branch's history. One that was fetched together with a later commit
-// has no record, and counts as deployed unless that one changed the same stacks.
+// has no record, and counts as deployed unless that one changed or removed the same stacks.
 func (c *branchCheck) search(ctx context.Context, snap Snapshot, source swarm.SourceID, seen *status.Progress) error {
 	var commit swarm.Revision
 	found, err := c.fullSources().WentPast(ctx, source, func(r swarm.Revision) bool {
@@ -97,7 +99,7 @@ func (c *branchCheck) search(ctx context.Context, snap Snapshot, source swarm.So
 	if _, recorded := snap.Changes.CommitResult(source, commit.Commit()); recorded {
 		return nil
 	}
-	stacks, err := c.fullSources().ChangedAgain(ctx, source, commit)
+	stacks, err := c.fullSources().ChangedAgain(ctx, source, commit, c.goal.Stack)
 	seen.Changed(stacks...)
 	return err
 }

@@ -4,59 +4,130 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/gitswarm/gitswarm/gitsync"
+	"github.com/gitswarm/gitswarm/internal/changelog"
+	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
+// maxSkipped bounds the search for a recorded ancestor, which costs a fetch for each commit.
+const maxSkipped = 20
+
 // ChangedAgain returns the stacks that an ancestor of the source's head changed, and that a later commit
-// changed again. If the source skipped that ancestor, its version of those stacks was never deployed.
-func (s *Sources) ChangedAgain(ctx context.Context, id swarm.SourceID, ancestor swarm.Revision) ([]swarm.StackName, error) {
-	view := s.config.Store.View()
-	source, _ := view.Source(id)
-	own, later, err := s.changedPaths(ctx, source, ancestor)
-	if err != nil {
-		return nil, fmt.Errorf("compare %s with %s: %w", ancestor.Short(), source.Status.Head.Short(), err)
+// changed again or removed. If the source skipped that ancestor, its version of those stacks was never deployed.
+//
+// If a stack is named, only that one is considered, and a change that the ancestor inherited counts as its own
+// unless it was deployed.
+func (s *Sources) ChangedAgain(
+	ctx context.Context, source swarm.Source, search gitsync.Search, ancestor swarm.Revision, named swarm.StackName,
+) (_ []swarm.StackName, err error) {
+	defer func() {
+		if err != nil {
+			err = fmt.Errorf("compare %s with %s: %w", ancestor.Short(), source.Status.Head.Short(), err)
+		}
+	}()
+	c := comparison{s.config, s.config.Store.View(), source, search}
+	head, headErr := c.Syncer.Commit(source, source.Status.Head)
+	commit, err := c.fetch(ctx, ancestor, "-skipped")
+	if err := errors.Join(headErr, err); err != nil {
+		return nil, err
 	}
-	var names []swarm.StackName
-	for record := range view.EachStack() {
-		touches := func(paths []string) bool { return gitsync.Touches(paths, gitsync.Found{}, record.Inputs.Paths) }
-		if record.Source == id && touches(own) && touches(later) {
-			names = append(names, record.Name)
+	later, err := c.changedStacks(commit.Tree, head.Tree)
+	later = slices.DeleteFunc(later, func(name swarm.StackName) bool { return named != "" && name != named })
+	if err != nil || len(later) == 0 {
+		return nil, err
+	}
+	base, err := c.base(ctx, commit, named)
+	if err != nil {
+		return nil, err
+	}
+	own, err := c.changedStacks(commit.Tree, base)
+	return slices.DeleteFunc(later, func(name swarm.StackName) bool { return !slices.Contains(own, name) }), err
+}
+
+// A comparison compares the stacks in the commits of one source.
+type comparison struct {
+	Config
+	view   *store.View
+	source swarm.Source
+	search gitsync.Search
+}
+
+func (c comparison) fetch(ctx context.Context, revision swarm.Revision, cache swarm.SourceID) (*gitsync.Commit, error) {
+	if commit, err := c.Syncer.Commit(c.source, revision); err == nil {
+		return commit, nil
+	}
+	credential, err := Credential(ctx, c.Blobs, c.source.Credential)
+	if err != nil {
+		return nil, err
+	}
+	separate := c.source
+	separate.ID += cache // objects of its own, which the hourly cleanup removes
+	return c.Syncer.FetchRevision(ctx, separate, credential, revision)
+}
+
+// base returns the tree of a commit's parent, or nil. For a named stack, it returns that of the nearest
+// recorded ancestor instead, or nil unless its version of the stack was deployed.
+func (c comparison) base(ctx context.Context, commit *gitsync.Commit, named swarm.StackName) (_ *gitsync.Tree, err error) {
+	for i := 0; i < maxSkipped && len(commit.Parents) > 0; i++ {
+		parent := swarm.NewRevision(c.source.Status.Head.Branch(), commit.Parents[0])
+		if commit, err = c.fetch(ctx, parent, "-skipped-parent"); err != nil {
+			return nil, err
+		}
+		change, recorded := c.view.CommitResult(c.source.ID, parent.Commit())
+		if read := recorded && change.Refusal == ""; named == "" || read && c.deployed(named, change) {
+			return commit.Tree, nil
+		} else if read {
+			break
+		}
+	}
+	return nil, nil
+}
+
+// deployed reports whether the version of a stack in a recorded commit succeeded, or is older than the records.
+func (c comparison) deployed(stack swarm.StackName, commit changelog.Change) bool {
+	last := commit
+	for change := range c.view.RecentChanges() {
+		earlier := change.Kind == changelog.Commit && change.Source == commit.Source && !change.Began.After(commit.Began)
+		if earlier && change.Part(stack) != nil {
+			last, _ = c.view.CommitResult(change.Source, change.Revision.Commit())
+		}
+	}
+	part := last.Part(stack)
+	return part == nil || part.State.Outcome == changelog.Succeeded
+}
+
+// changedStacks returns the stacks that differ between two trees, or that only one has. The other may be nil.
+func (c comparison) changedStacks(tree, other *gitsync.Tree) (names []swarm.StackName, err error) {
+	paths, err := tree.Changed(other)
+	if err != nil {
+		return nil, err
+	}
+	ours, theirs := c.discover(tree), c.discover(other)
+	all := maps.Clone(theirs)
+	maps.Copy(all, ours)
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		reads := []string{all[name].Dir + "/"} // the inputs of a stack that does not exist are unknown
+		if record, _ := c.view.Stack(name); record.Source == c.source.ID && len(record.Inputs.Paths) > 0 {
+			reads = record.Inputs.Paths
+		}
+		if !gitsync.Same(ours[name], theirs[name]) || gitsync.Touches(paths, all[name], reads) {
+			names = append(names, name)
 		}
 	}
 	return names, nil
 }
 
-// changedPaths returns what an ancestor of the source's head changed, and what has changed since.
-func (s *Sources) changedPaths(ctx context.Context, source swarm.Source, ancestor swarm.Revision) (own, later []string, err error) {
-	credential, err := Credential(ctx, s.config.Blobs, source.Credential)
-	if err != nil {
-		return nil, nil, err
-	}
-	fetch := func(revision swarm.Revision, cache swarm.SourceID) (*gitsync.Commit, error) {
-		if commit, err := s.config.Syncer.Commit(source, revision); err == nil {
-			return commit, nil
-		}
-		separate := source
-		separate.ID += cache // objects of its own, which the hourly cleanup removes
-		return s.config.Syncer.FetchRevision(ctx, separate, credential, revision)
-	}
-	head, err := s.config.Syncer.Commit(source, source.Status.Head)
-	if err != nil {
-		return nil, nil, err
-	}
-	commit, err := fetch(ancestor, "-skipped")
-	if err != nil {
-		return nil, nil, err
-	}
-	parent := &gitsync.Commit{}
-	if len(commit.Parents) > 0 {
-		if parent, err = fetch(swarm.NewRevision(ancestor.Branch(), commit.Parents[0]), "-skipped-parent"); err != nil {
-			return nil, nil, err
+func (c comparison) discover(tree *gitsync.Tree) map[swarm.StackName]gitsync.Found {
+	stacks := make(map[swarm.StackName]gitsync.Found)
+	if tree != nil {
+		discovered, _ := gitsync.Discover(tree, c.search) // a commit that would be refused has no stacks
+		for _, found := range discovered.Stacks {
+			stacks[found.Name] = found
 		}
 	}
-	own, ownErr := commit.Tree.Changed(parent.Tree)
-	later, err = head.Tree.Changed(commit.Tree)
-	return own, later, errors.Join(ownErr, err)
+	return stacks
 }

@@ -39,6 +39,7 @@ type Progress struct {
 	stacks   map[swarm.StackName]bool // stacks that the revision changed, seen with it as their head
 	removing map[swarm.StackName]bool // stacks seen being removed
 	dropped  []swarm.SourceID         // sources whose branch no longer has the revision
+	replaced []swarm.StackName        // stacks whose version in the skipped revision was never deployed
 }
 
 // Look records the state of revision in a snapshot.
@@ -79,8 +80,9 @@ func (p *Progress) Reached(source swarm.SourceID) bool { return p.sources[source
 // Drop records that a force-push has removed the revision from a source's branch.
 func (p *Progress) Drop(source swarm.SourceID) { p.dropped = append(p.dropped, source) }
 
-// Changed records stacks that the revision changed. Add must have been called first.
+// Changed records stacks that a skipped revision and a later one changed. Add must have been called first.
 func (p *Progress) Changed(stacks ...swarm.StackName) {
+	p.replaced = append(p.replaced, stacks...)
 	for _, stack := range stacks {
 		p.stacks[stack] = true
 	}

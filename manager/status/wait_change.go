@@ -206,7 +206,7 @@ func outcomeOf(change changelog.Change, part *changelog.Part) (Outcome, bool) {
 	}
 }
 
-// departed returns the outcomes of the awaited parts whose stacks no longer exist.
+// departed returns the outcomes of the awaited stacks that no longer exist, or never did.
 func (w wait) departed() (outcomes []Outcome) {
 	exists := make(map[swarm.StackName]bool, len(w.Stacks))
 	for _, r := range w.Stacks {
@@ -223,6 +223,12 @@ func (w wait) departed() (outcomes []Outcome) {
 			}
 			outcome, _ := outcomeOf(change, &part)
 			outcomes = append(outcomes, outcome)
+		}
+	}
+	for _, name := range w.seen.replaced {
+		if !exists[name] && w.goal.includes(name) {
+			text := fmt.Sprintf("%s: %s was superseded by a commit that removed or renamed the stack", name, w.goal.Revision)
+			outcomes = append(outcomes, Outcome{CodeSuperseded, "superseded", text})
 		}
 	}
 	return outcomes

@@ -90,6 +90,19 @@ func (l *commitLog) wantExit(t *testing.T, stack swarm.StackName, hash string, w
 	return got
 }
 
+func TestASkippedCommitIsSupersededIfItsStackIsGone(t *testing.T) {
+	snap := newCommitLog().snap
+	var seen Progress
+	seen.Add(snap, "bbbb")
+	seen.Pass("stacks")
+	seen.Changed("extra")
+	for stack, want := range map[swarm.StackName]int{"": CodeSuperseded, "extra": CodeSuperseded, "shop": CodeHealthy} {
+		if got, _, ended := snap.JudgeAll(Goal{Stack: stack, Revision: "bbbb"}, seen); !ended || got.Code != want {
+			t.Errorf("wait for stack %q = %+v, want exit code %d", stack, got, want)
+		}
+	}
+}
+
 func TestASucceededCommitExitsWithZeroWhileItRuns(t *testing.T) {
 	problem := func(kind swarm.ProblemKind) func(*commitLog) {
 		return func(l *commitLog) { l.shop.Problem = &swarm.Problem{Kind: kind, Hold: swarm.Hold{Blocked: true}} }

@@ -42,7 +42,8 @@ type Leader interface {
 type Sources interface {
 	PurgeSource(ctx context.Context, source swarm.SourceID, dryRun bool, by string) (control.SourcePurge, error)
 	// ChangedAgain returns the stacks that both an ancestor of the head and a later commit changed.
-	ChangedAgain(ctx context.Context, source swarm.SourceID, ancestor swarm.Revision) ([]swarm.StackName, error)
+	// If a stack is named, the undeployed changes that the ancestor inherited count too.
+	ChangedAgain(ctx context.Context, source swarm.SourceID, ancestor swarm.Revision, named swarm.StackName) ([]swarm.StackName, error)
 	// WentPast reports whether match accepts any ancestor of the branch's head, synced or not.
 	WentPast(ctx context.Context, source swarm.SourceID, match func(swarm.Revision) bool) (bool, error)
 }

@@ -25,7 +25,7 @@ type Unsupported struct{}
 func (Unsupported) PurgeSource(context.Context, swarm.SourceID, bool, string) (control.SourcePurge, error) {
 	return control.SourcePurge{}, ErrUnsupported
 }
-func (Unsupported) ChangedAgain(context.Context, swarm.SourceID, swarm.Revision) ([]swarm.StackName, error) {
+func (Unsupported) ChangedAgain(context.Context, swarm.SourceID, swarm.Revision, swarm.StackName) ([]swarm.StackName, error) {
 	return nil, nil
 }
 func (Unsupported) WentPast(context.Context, swarm.SourceID, func(swarm.Revision) bool) (bool, error) {
