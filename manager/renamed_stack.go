@@ -51,13 +51,14 @@ func (r *renderer) askIfLocalRenamed(ctx context.Context, view *store.View, c *c
 
 // findFormerNames notes which stack each new one continues. That must be known before it is loaded,
 // because it is loaded with that stack's variables. If the cache has all stacks of the source, a
-// stack that disappears while its former name comes back counts too: its rename was reverted.
+// stack that disappears while its former name comes back counts too: its rename was reverted. That
+// overrides an x-gitswarm.was which the restored file still has from an earlier rename.
 func (r *renderer) findFormerNames(ctx context.Context, view *store.View, candidates []*candidate, cache *sourceCache, complete bool) error {
 	for _, c := range candidates {
 		if c.record.Accepted.Content != "" || c.problem != nil {
 			continue
 		}
-		if c.former = c.origin.Commit.Tree.FormerName(c.found); c.former == "" && complete {
+		if c.former = c.origin.Commit.Tree.FormerName(c.found); complete && !leavesTree(view, cache, c.former) {
 			for _, record := range removedStacks(view, c.origin.Source, cache, nil) {
 				stack, err := r.content(ctx, record.Accepted.Content)
 				if err != nil {
@@ -75,6 +76,13 @@ func (r *renderer) findFormerNames(ctx context.Context, view *store.View, candid
 		}
 	}
 	return nil
+}
+
+// leavesTree reports whether the cluster has a stack that the cached tree does not.
+func leavesTree(view *store.View, cache *sourceCache, name swarm.StackName) bool {
+	record, _ := view.Stack(name)
+	_, stays := cache.found[name]
+	return record.Accepted.Content != "" && !stays
 }
 
 // formerName returns the stack that a new one continues, or "".
@@ -145,7 +153,7 @@ func (r *renderer) renameProblem(view *store.View, source swarm.SourceID, c *can
 			"save them with `gitswarm kv export %[2]s`, delete them with `gitswarm kv rm %[2]s --all`, and push again", was, name)
 	case variables != "" && c.head.Variables == "":
 		return swarm.ProblemLoad, fmt.Sprintf("the stored variables of %s cannot be carried over; write `x-gitswarm: {was: %[1]s}` in the file that has the services, or use only variables of gitswarm.yaml in it", was)
-	case !r.store.Speaks(swarm.OwnershipLevel) && (len(volumes) > 0 || variables != "" || c.stack.Was == ""), exists && slices.ContainsFunc(volumes, outdated):
+	case !r.store.Speaks(swarm.OwnershipLevel) && (len(volumes) > 0 || variables != "" || c.stack.Was != was), exists && slices.ContainsFunc(volumes, outdated):
 		return swarm.ProblemWaiting, fmt.Sprintf("a node runs an older version that cannot rename stack %s with its volumes and variables; run `gitswarm cluster upgrade`", was)
 	}
 	return "", ""
