@@ -55,6 +55,9 @@ func (r *renderer) contentsWith(ctx context.Context, candidates []*candidate) co
 
 // checkNames rejects a stack that gives a network or volume a name that another stack already uses.
 func (r *renderer) checkNames(view *store.View, c *candidate) {
+	if c.checkShadowedNetworks(view); c.stack == nil {
+		return
+	}
 	stack := c.stack
 	if !slices.ContainsFunc(stack.Networks, func(n swarm.Network) bool { return n.KnownAs != "" }) &&
 		!slices.ContainsFunc(stack.Volumes, func(v swarm.Volume) bool { return v.KnownAs != "" }) {
@@ -80,6 +83,29 @@ func (r *renderer) checkNames(view *store.View, c *candidate) {
 		return
 	}
 	c.loaded.Findings = append(c.loaded.Findings, found...)
+}
+
+// checkShadowedNetworks warns if a cluster network has the name STACK_KEY of one of the stack's own.
+// It refuses a rename to such a name, which would separate the stack from those that follow the rename.
+func (c *candidate) checkShadowedNetworks(view *store.View) {
+	for _, network := range c.stack.Networks {
+		name := swarm.NewNetworkID(c.found.Name, network.Name).Flat()
+		if _, shadowed := view.Network(swarm.NetworkID(name)); !shadowed || network.External || network.KnownAs != "" {
+			continue
+		}
+		finding := swarm.Finding{Rule: "networks." + network.Name, Class: swarm.Warned, Text: fmt.Sprintf(
+			"the cluster also has a network named %[1]s, which other stacks will use. "+
+				"To use it here too, set networks: {%[2]s: {external: true, name: %[1]s}}", name, network.Name)}
+		if finding.File, finding.Line = c.loaded.KeyPlace(finding.Rule); finding.File == "" && len(c.found.Files) > 0 {
+			finding.File = c.found.Files[0] // the default network needs no declaration
+		}
+		if _, renames := view.Stack(c.former); renames {
+			finding.Class = swarm.Refused
+			c.refuse(swarm.ProblemWaiting, finding.Text, finding)
+			return
+		}
+		c.loaded.Findings = append(c.loaded.Findings, finding)
+	}
 }
 
 // onlyNames reports whether this build renders the stack the same as the previous build, apart from

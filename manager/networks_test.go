@@ -283,6 +283,85 @@ func TestAStackKeepsTheNetworksThatOthersUse(t *testing.T) {
 	s.healthy("app")
 }
 
+// siteWithJoinedNetwork runs app on shop's network. The files rename shop to store, and point app to the new name.
+func siteWithJoinedNetwork(t *testing.T) (s *site, rename map[string]string) {
+	s = newSite(t)
+	s.image("1")
+	s.push(map[string]string{"shop/compose.yaml": web("1", ""), "app/compose.yaml": web("1", on("shop_default", ""))})
+	s.healthy("shop")
+	s.healthy("app")
+	return s, map[string]string{"shop/compose.yaml": "", "store/compose.yaml": web("1", wasShop), "app/compose.yaml": web("1", on("store_default", ""))}
+}
+
+const wasShop = "x-gitswarm: {was: shop}\n"
+
+// attached waits until the stacks are healthy and have addresses on only that network.
+func (s *site) attached(network swarm.NetworkID, names ...swarm.StackName) {
+	s.Helper()
+	for _, name := range names {
+		s.until(fmt.Sprintf("%s is on %s", name, network), func(*store.View) bool {
+			all := s.addresses(name)
+			return len(all) == 1 && len(all[network]) > 0
+		})
+		s.healthy(name)
+	}
+}
+
+func TestPlanOfABlockedRenameDoesNotAdviseCreatingItsNetwork(t *testing.T) {
+	s, rename := siteWithJoinedNetwork(t)
+	s.pullRequest("rename", rename)
+	plan, err := s.manager.Plan(t.Context(), control.PlanRequest{Ref: "rename"})
+	must(t, err)
+	if app := plan.Stacks[0]; app.Name != "app" || app.Problem == nil || !strings.Contains(app.Problem.Text, "shop cannot be renamed") {
+		t.Errorf("%s has the problem %+v", app.Name, app.Problem)
+	}
+}
+
+func TestAdviceForTheNetworkOfABlockedRenameWorks(t *testing.T) {
+	s, rename := siteWithJoinedNetwork(t)
+	s.push(rename)
+	s.waits("app", "join network store_default")
+	if why := s.record("app").Rollout.Why; !strings.Contains(why, "Restore the old name in both stacks") {
+		t.Fatalf("app waits with %q", why)
+	}
+	s.push(map[string]string{"store/compose.yaml": "", "shop/compose.yaml": web("1", ""), "app/compose.yaml": web("1", on("shop_default", ""))})
+	s.synced()
+	s.attached("shop/default", "shop", "app")
+
+	must(t, s.manager.CreateNetwork(t.Context(), swarm.Network{Name: "link"}, "ana"))
+	linked := web("1", on("link", ""))
+	s.push(map[string]string{"shop/compose.yaml": linked, "app/compose.yaml": linked})
+	s.attached("link", "shop", "app")
+	s.push(map[string]string{"shop/compose.yaml": "", "store/compose.yaml": linked + wasShop})
+	s.attached("link", "store", "app")
+}
+
+func TestARenameWaitsIfAClusterNetworkWouldShadowItsOwn(t *testing.T) {
+	s, rename := siteWithJoinedNetwork(t)
+	s.push(rename)
+	s.waits("app", "join network store_default")
+	must(t, s.manager.CreateNetwork(t.Context(), swarm.Network{Name: "store_default"}, "ana"))
+	s.attached("store_default", "app")
+	s.push(map[string]string{"README": "another commit"})
+	s.synced()
+	const advice = "networks: {default: {external: true, name: store_default}}"
+	if problem := s.record("store").Problem; problem == nil || !strings.Contains(problem.Text, advice) {
+		t.Fatalf("store has the problem %+v", problem)
+	}
+	s.push(map[string]string{"store/compose.yaml": web("1", wasShop+advice+"\n")})
+	s.attached("store_default", "store", "app")
+}
+
+func TestAStackIsWarnedIfAClusterNetworkShadowsItsOwn(t *testing.T) {
+	s := newSite(t)
+	s.image("1")
+	must(t, s.manager.CreateNetwork(t.Context(), swarm.Network{Name: "shop_default"}, "ana"))
+	s.push(map[string]string{"shop/compose.yaml": web("1", "")})
+	if got := fmt.Sprint(s.healthy("shop").Warnings); !strings.Contains(got, "the cluster also has a network named shop_default") {
+		t.Errorf("got the warnings %s", got)
+	}
+}
+
 func TestANetworkGetsIPv6OnceEveryNodeKnowsOfIt(t *testing.T) {
 	s := newSite(t)
 	s.image("1")

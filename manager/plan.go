@@ -92,6 +92,7 @@ func (p *planner) plan(ctx context.Context) (result control.PlanResult, err erro
 	result.Stacks = append(result.Stacks, p.removals(ctx, discovered.Stacks, change)...)
 	result.Stacks = slices.DeleteFunc(result.Stacks, func(s control.StackPlan) bool { return p.request.Stack != "" && s.Name != p.request.Stack })
 	p.planJoint(ctx, change, result.Stacks)
+	p.planBlockedRenames(change, result.Stacks)
 	p.planHolds(discovered.Deploy, result.Stacks)
 	slices.SortFunc(result.Stacks, func(a, b control.StackPlan) int { return cmp.Compare(a.Name, b.Name) })
 	return result, nil

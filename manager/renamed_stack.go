@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -232,4 +234,21 @@ func (p *planner) asPlaced(c *candidate, view reconciler.View) reconciler.View {
 		}
 	}
 	return view
+}
+
+// planBlockedRenames gives the reason of a blocked rename to the stacks that would wait for a network
+// under the new name. The pre-flight checks see only stored renames, and would advise creating it.
+func (p *planner) planBlockedRenames(change *proposal, plans []control.StackPlan) {
+	for _, c := range change.candidates {
+		if c.former == "" || c.problem == nil || !c.problem.InUse {
+			continue
+		}
+		joins := func(n swarm.Network) bool { return strings.HasPrefix(n.Name, string(c.found.Name)+"/") }
+		for i, plan := range plans {
+			waits := plan.Problem != nil && plan.Problem.Kind == swarm.ProblemWaiting
+			if next := p.planned[plan.Name]; waits && next != nil && slices.ContainsFunc(next.Networks, joins) {
+				plans[i].Problem = &swarm.Problem{Kind: swarm.ProblemWaiting, Text: c.problem.Text}
+			}
+		}
+	}
 }

@@ -129,6 +129,11 @@ func (p *Placer) missingNetworks(all pendingNetworks, stackView reconciler.View)
 			found = append(found, fmt.Sprintf("join network %s: stack %s declares it (%s) but has not created it yet. Run `gitswarm status %[2]s` for details", id.Flat(), owner.Name, key))
 			continue
 		}
+		if owned && renameBlocked(owner) { // possibly by this stack's running revision
+			found = append(found, fmt.Sprintf("join network %s: a stack cannot be renamed to %s while others use it. "+
+				"Restore the old name in both stacks, and move them to a cluster network first", id.Flat(), stack))
+			continue
+		}
 		missing := "network not found"
 		if owned {
 			missing = fmt.Sprintf("network not found, and stack %s has no network %s", stack, own)
@@ -136,6 +141,12 @@ func (p *Placer) missingNetworks(all pendingNetworks, stackView reconciler.View)
 		found = append(found, fmt.Sprintf("join network %[1]s: %[2]s. Declare it under networks: in gitswarm.yaml, or run `gitswarm network create %[1]s`", id.Flat(), missing))
 	}
 	return found
+}
+
+// renameBlocked reports whether a stack cannot continue its former one, because other stacks use that.
+func renameBlocked(record swarm.StackRecord) bool {
+	isRename := func(f swarm.Finding) bool { return f.Rule == "x-gitswarm.was" }
+	return record.Problem != nil && record.Problem.Kind == swarm.ProblemWaiting && slices.ContainsFunc(record.Problem.Refuse, isRename)
 }
 
 // RolloutPending reports whether the rollout of the accepted revision has not started yet.
