@@ -127,7 +127,9 @@ func (a *accepter) accept(ctx context.Context, answer gitsync.Report) error {
 
 	postponed := commit.postponeVariables(before)
 	if accept, changed := commit.acceptance(source, answer.At, began); changed {
-		if err := a.write(ctx, &commit.proposal, store.Command{AcceptStacks: accept, Change: describeCommit(answer.Commit)}); err != nil {
+		request := describeCommit(answer.Commit)
+		request.Parts = a.inheritedParts(ctx, commit, accept.Stacks)
+		if err := a.write(ctx, &commit.proposal, store.Command{AcceptStacks: accept, Change: request}); err != nil {
 			return fmt.Errorf("accept %s: %w", answer.Commit.Revision, err)
 		}
 		a.log.Info("commit accepted", "source", source.ID, "revision", commit.revision, "stacks", len(commit.candidates), "took", a.now().Sub(began))

@@ -152,6 +152,8 @@ type Request struct {
 	Risks   []swarm.Risk `cbor:"4,keyasint,omitempty"` // of that plan
 
 	RollsBack bool `cbor:"5,keyasint,omitempty"` // the command is a retry that was requested as a rollback
+
+	Parts []Part `cbor:"6,keyasint,omitempty"` // of a new commit, for stacks that the command does not update
 }
 
 // Settlement is the leader's verdict on a part whose cause is Settling.

@@ -101,7 +101,8 @@ func (w wait) judgeChange(r swarm.StackRecord) (Outcome, bool) {
 		return current, ended
 	}
 	source, _ := w.source(r.Source)
-	isNewest := w.goal.Revision == "" || Matches(r.Head.Revision, w.goal.Revision)
+	inherited := part.To.Revision != change.Revision && part.To.Revision == r.Head.Revision // by a force-push
+	isNewest := w.goal.Revision == "" || Matches(r.Head.Revision, w.goal.Revision) || inherited
 	mayBeRepaired := w.goal.Revision != "" && isNewest && w.awaitsRendering(r, source) // by new variables
 	if mayBeRepaired && !ended {
 		return current, false

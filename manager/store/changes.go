@@ -94,9 +94,32 @@ func (v *View) CommitResult(source swarm.SourceID, hash string) (changelog.Chang
 	if changes = slices.DeleteFunc(changes, func(c changelog.Change) bool { return c.Source != source }); len(changes) == 0 {
 		return changelog.Change{}, false
 	}
-	slices.SortFunc(changes, func(a, b changelog.Change) int { return cmp.Compare(a.ID, b.ID) })
-	hash = changes[len(changes)-1].Revision.Commit()
-	return changelog.OfCommit(slices.DeleteFunc(changes, func(c changelog.Change) bool { return c.Revision.Commit() != hash }))
+	byAge := func(a, b changelog.Change) int { return cmp.Compare(a.ID, b.ID) }
+	hash = slices.MaxFunc(changes, byAge).Revision.Commit()
+	changes = slices.DeleteFunc(changes, func(c changelog.Change) bool { return c.Revision.Commit() != hash })
+	for _, c := range changes {
+		changes = append(changes, v.inheritedAttempts(c)...)
+	}
+	slices.SortStableFunc(changes, byAge)
+	return changelog.OfCommit(changes)
+}
+
+// inheritedAttempts returns the later attempts at the parts that a commit has from one that a force-push
+// dropped. They are recorded under the dropped commit, because the stack keeps that revision.
+func (v *View) inheritedAttempts(c changelog.Change) (attempts []changelog.Change) {
+	for _, part := range c.Parts {
+		dropped := part.To.Revision.Commit()
+		if c.Kind != changelog.Commit || dropped == "" || dropped == c.Revision.Commit() {
+			continue
+		}
+		for _, later := range list[changelog.Change](v.txn, tableChanges, byCommit+"_prefix", dropped) {
+			if again := later.Part(part.Stack); again != nil && later.ID > c.ID && later.Source == c.Source {
+				later.Kind, later.Parts = changelog.Retry, []*changelog.Part{again}
+				attempts = append(attempts, later)
+			}
+		}
+	}
+	return attempts
 }
 
 // Recorded returns the command with a request to record it as a change, if all managers can.

@@ -26,7 +26,7 @@ func (ch *change) requestedChange(before *View, c Command) changelog.Change {
 		return ch.operatorChange(*c.Operate, *c.Change)
 	case c.AcceptStacks != nil && c.AcceptStacks.Source != "":
 		commit := commitChange(before, *c.AcceptStacks, *c.Change)
-		for _, part := range commit.Parts { // the command has not touched the stacks of reinstated parts
+		for _, part := range commit.Parts { // the command has not touched all of their stacks
 			ch.marks.stack(part.Stack)
 		}
 		return commit
@@ -65,6 +65,9 @@ func commitChange(before *View, a AcceptStacks, request changelog.Request) chang
 		return changelog.Change{}
 	}
 	if isNew {
+		for _, part := range request.Parts {
+			c.Parts = append(c.Parts, &part)
+		}
 		c.Parts = append(c.Parts, reinstatedParts(before, c)...)
 	}
 	return c
