@@ -12,6 +12,7 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/gitsync/signature"
+	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/manager/internal/builds"
 	"github.com/gitswarm/gitswarm/manager/internal/variables"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -28,6 +29,7 @@ type commit struct {
 	notes      []store.StackInputs // of stacks that it did not touch, but that were read again
 	passedOver []swarm.Finding     // files of the commit that look like stacks and are none
 	problem    string              // what of the commit can't be read; the rest is accepted
+	conflicts  []changelog.Part    // its stacks whose names other sources have
 	cache      *sourceCache        // what to remember once the commit is accepted
 
 	inferred      string // the environment, if the source selects none
@@ -110,7 +112,7 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 	for _, f := range found {
 		record, _ := view.Stack(f.Name)
 		if owner, foreign := owner(view, record, source.ID); foreign {
-			c.problem = ownedText(f.Name, owner)
+			c.refuseName(f.Name, owner)
 			continue
 		}
 		c.cache.found[f.Name] = f
@@ -163,6 +165,15 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 	c.noteNewcomers(discovered.Listed)
 	c.noteDepartures(c.cache)
 	return c, nil
+}
+
+// refuseName refuses a stack that has no record of its own to hold the problem.
+func (c *commit) refuseName(name swarm.StackName, owner swarm.SourceID) {
+	c.problem = ownedText(name, owner)
+	c.conflicts = append(c.conflicts, changelog.Part{
+		Stack: name, To: swarm.Rendered{Revision: c.revision}, NameTaken: true,
+		State: changelog.State{Outcome: changelog.Failed, Cause: changelog.Refused, Reason: c.problem},
+	})
 }
 
 func ownedText(name swarm.StackName, owner swarm.SourceID) string {

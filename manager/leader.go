@@ -128,7 +128,7 @@ func (a *accepter) accept(ctx context.Context, answer gitsync.Report) error {
 	postponed := commit.postponeVariables(before)
 	if accept, changed := commit.acceptance(source, answer.At, began); changed {
 		request := describeCommit(answer.Commit)
-		request.Parts = a.inheritedParts(ctx, commit, accept.Stacks)
+		request.Parts = append(a.inheritedParts(ctx, commit, accept.Stacks), commit.conflicts...)
 		if err := a.write(ctx, &commit.proposal, store.Command{AcceptStacks: accept, Change: request}); err != nil {
 			return fmt.Errorf("accept %s: %w", answer.Commit.Revision, err)
 		}

@@ -119,6 +119,9 @@ type Part struct {
 	To      swarm.Rendered  `cbor:"3,keyasint,omitzero"`
 	Removes bool            `cbor:"4,keyasint,omitempty"`
 
+	// NameTaken marks the refusal of a stack whose name another source has. It does not describe that source's stack.
+	NameTaken bool `cbor:"31,keyasint,omitempty"`
+
 	Services []string       `cbor:"5,keyasint,omitempty"` // that are restarted or scaled
 	Replicas map[string]int `cbor:"6,keyasint,omitempty"` // of a scale
 

@@ -60,9 +60,10 @@ func (w wait) judgeAll() (outcome Outcome, pending []string, ok bool) {
 	found, skipped, mayHave, unrelated := false, false, w.mayHave(), w.unrelated()
 	outcome = Outcome{CodeHealthy, "healthy", "all stacks are healthy"}
 	note := func(ended Outcome) {
-		if found = true; w.goal.Stack != "" || worse(ended.Code, outcome.Code) {
+		if w.goal.Stack != "" && outcome.Code == CodeHealthy || worse(ended.Code, outcome.Code) {
 			outcome = ended
 		}
+		found = true
 	}
 	for _, ended := range w.departed() {
 		note(ended)

@@ -53,7 +53,7 @@ func (w wait) changeOf(source swarm.SourceID) (changelog.Change, bool) {
 // partOf returns the awaited change of a stack, and its part. The part is nil if there is none.
 func (w wait) partOf(stack swarm.StackName) (changelog.Change, *changelog.Part) {
 	for _, change := range w.recorded {
-		if part := change.Part(stack); part != nil {
+		if part := change.Part(stack); part != nil && !part.NameTaken {
 			if part.State.Outcome.Failure() {
 				change.ID = changelog.AttemptOf(w.Changes, change, part)
 			}
@@ -207,7 +207,7 @@ func outcomeOf(change changelog.Change, part *changelog.Part) (Outcome, bool) {
 	}
 }
 
-// departed returns the outcomes of the awaited parts whose stacks no longer exist.
+// departed returns the outcomes of the awaited parts whose stacks no longer exist, or were never created.
 func (w wait) departed() (outcomes []Outcome) {
 	exists := make(map[swarm.StackName]bool, len(w.Stacks))
 	for _, r := range w.Stacks {
@@ -216,7 +216,8 @@ func (w wait) departed() (outcomes []Outcome) {
 	for _, change := range w.recorded {
 		for _, stored := range change.Parts {
 			part := *stored
-			if exists[part.Stack] || !w.goal.includes(part.Stack) || !part.State.Outcome.Final() {
+			hasStack := exists[part.Stack] && !part.NameTaken
+			if hasStack || !w.goal.includes(part.Stack) || !part.State.Outcome.Final() {
 				continue
 			}
 			if part.State.Outcome == changelog.Succeeded && !part.Removes {

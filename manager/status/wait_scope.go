@@ -64,7 +64,7 @@ func (w wait) unrelated() func(swarm.StackRecord) bool {
 	for _, change := range w.recorded {
 		read[change.Source] = read[change.Source] || change.Refusal == ""
 		for _, part := range change.Parts {
-			changed[part.Stack] = true
+			changed[part.Stack] = changed[part.Stack] || !part.NameTaken
 		}
 	}
 	return func(r swarm.StackRecord) bool { return read[r.Source] && !changed[r.Name] }
