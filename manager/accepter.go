@@ -127,6 +127,9 @@ func (a *accepter) nextRetry(source swarm.SourceID) time.Time {
 	if cache := a.caches[source]; cache != nil && !cache.compared && a.config.Build != "" { // a manager on an older build is still a voter
 		waiting = append(waiting, swarm.Problem{})
 	}
+	if cache := a.caches[source]; cache != nil && cache.gives { // the receiving source may be changed or removed
+		waiting = append(waiting, swarm.Problem{})
+	}
 	return earliestRetry(waiting, a.now())
 }
 

@@ -36,6 +36,7 @@ type proposal struct {
 	revision swarm.Revision
 	rules    []*rulefile.Set // custom policy rules
 	deploy   *swarm.DeployRules
+	siblings siblings
 	kept     int                      // stacks that the source has afterwards
 	unread   []swarm.StackName        // new stacks that cannot be loaded
 	strays   []swarm.StackRecord      // stacks that have left git, and stay only because they were applied manually

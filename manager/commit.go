@@ -72,6 +72,8 @@ type candidate struct {
 	futureRules []*rulefile.Set // of a plan: the rules that count once it is merged
 	future      []swarm.Finding // its violations of them
 
+	fromSibling bool // it moves here from another source, with its stored variables
+
 	approved bool // its risks were judged before
 
 	keepsBuildFailure bool // only its variables changed, and it still needs a build that has failed
@@ -100,6 +102,7 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 		c.inferred = discovered.Environment
 	}
 	c.namesRemovals = a.store.Speaks(swarm.ChangeLevel)
+	c.siblings = a.siblingsOf(view, source.ID, from.Revision, from.Tree)
 	old := a.caches[source.ID]
 	progress := a.progress(view, source, from, old)
 	c.cache.compared = a.compares()
@@ -111,7 +114,8 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 	compare, reruled := c.cache.compared && (old == nil || !old.compared), old != nil && old.rulesChanged(c.cache.rules)
 	for _, f := range found {
 		record, _ := view.Stack(f.Name)
-		if owner, foreign := owner(view, record, source.ID); foreign {
+		owner, foreign := owner(view, record, source.ID)
+		if foreign && !c.adopts(record) {
 			c.refuseName(f.Name, owner)
 			continue
 		}
@@ -141,7 +145,7 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 			return nil, err
 		}
 		candidate.origin.Source, candidate.built = source.ID, buildsDone(view, record)
-		candidate.touch = touch
+		candidate.touch, candidate.fromSibling = touch, foreign
 		c.candidates = append(c.candidates, candidate)
 	}
 	if err := a.findFormerNames(ctx, view, c.candidates, c.cache, true); err != nil {

@@ -41,6 +41,7 @@ type planner struct {
 	keys     string // the environment whose keys open encrypted files: the source's own, whatever the request says
 	dryRun   bool   // false for an apply
 
+	siblings siblings     // none for an apply
 	standing []*candidate // stacks that keep waiting for their pending plan
 	planned  map[swarm.StackName]*swarm.Stack
 }
@@ -100,7 +101,10 @@ func (p *planner) plan(ctx context.Context) (result control.PlanResult, err erro
 // proposal returns what the planned commit would propose. The base rules are those that count now.
 func (p *planner) proposal(ctx context.Context, commit *gitsync.Commit, discovered gitsync.Discovered, base *rulefile.Set, superseded planSet, result *control.PlanResult) (_ *proposal, err error) {
 	change := &proposal{view: p.view, source: p.source, revision: p.onSourceBranch(commit), kept: len(discovered.Stacks), deploy: discovered.Deploy}
-	change.superseded = superseded
+	if p.dryRun {
+		p.siblings = p.siblingsOf(p.view, p.source.ID, change.revision, commit.Tree)
+	}
+	change.superseded, change.siblings = superseded, p.siblings
 	cache := newSourceCache(commit.Tree)
 	if change.candidates, err = p.candidates(ctx, commit, discovered.Stacks, cache, result); err != nil {
 		return nil, err
@@ -168,7 +172,9 @@ func (p *planner) candidates(ctx context.Context, commit *gitsync.Commit, found 
 			cache.found[f.Name] = f // other stacks matter to a plan only if they change too
 			continue
 		}
-		if owner, foreign := owner(p.view, record, p.source.ID); foreign {
+		// Uploaded files need no access to the repository, so they must not reveal another source's stack.
+		owner, foreign := owner(p.view, record, p.source.ID)
+		if foreign && (p.request.Dir != "" || !p.siblings.release(record)) {
 			result.Stacks = append(result.Stacks, control.StackPlan{Name: f.Name, Problem: &swarm.Problem{Kind: swarm.ProblemLoad, Text: ownedText(f.Name, owner)}})
 			continue
 		}
@@ -183,7 +189,7 @@ func (p *planner) candidates(ctx context.Context, commit *gitsync.Commit, found 
 		if err != nil {
 			return nil, err
 		}
-		c.origin.Source, c.workTree = p.source.ID, p.workTree
+		c.origin.Source, c.workTree, c.fromSibling = p.source.ID, p.workTree, foreign
 		c.planned, c.unmerged, c.fork = p.dryRun, p.dryRun && p.request.Ref+p.request.Dir != "", p.request.Foreign
 		candidates = append(candidates, c)
 	}
@@ -340,7 +346,8 @@ func (p *planner) removals(ctx context.Context, found []gitsync.Found, change *p
 	for _, record := range p.view.Stacks() {
 		there := slices.ContainsFunc(found, func(f gitsync.Found) bool { return f.Name == record.Name })
 		renamed := slices.ContainsFunc(change.candidates, func(c *candidate) bool { return c.former == record.Name })
-		if there || renamed || record.Source != p.source.ID || record.Removing || record.Applied != nil {
+		followsGit := record.Source == p.source.ID && !record.Removing && record.Applied == nil
+		if there || renamed || !followsGit || p.siblings.receive(record) {
 			continue
 		}
 		stackView, _, err := p.viewStack(ctx, p.view, record.Name)

@@ -16,6 +16,7 @@ import (
 type sourceCache struct {
 	tree     *gitsync.Tree
 	compared bool // what other builds rendered was compared with what this one would
+	gives    bool // a stack waits for another source to adopt it
 	found    map[swarm.StackName]gitsync.Found
 	reads    map[swarm.StackName][]string        // a stack that this leader has not loaded is not in it
 	was      map[swarm.StackName]swarm.StackName // of stacks that were never accepted: the former name, or ""
@@ -99,6 +100,8 @@ func (c *sourceCache) renamed() map[swarm.StackName]bool {
 // noteDepartures records which stacks the cached tree removes or renames.
 func (p *proposal) noteDepartures(cache *sourceCache) {
 	p.removed, p.renamed = removedStacks(p.view, p.source.ID, cache, p.superseded), cache.renamed()
+	cache.gives = slices.ContainsFunc(p.removed, p.siblings.receive)
+	p.removed = slices.DeleteFunc(p.removed, p.siblings.receive)
 	p.unread = slices.Sorted(maps.Keys(cache.unread))
 	fromGit := func(e swarm.Ended) bool { return e.To.Revision.Branch() != manual.AppliedRef }
 	for record := range p.view.EachStack() {

@@ -25,6 +25,9 @@ func (r *renderer) project(ctx context.Context, c *candidate) (project compose.P
 		project.EnvLint = compose.LintCommit
 	}
 	c.head.Variables = r.store.View().Variables(c.origin.Source, name, preview)
+	if c.fromSibling {
+		c.head.Variables = r.store.View().Variables(c.record.Source, name, false)
+	}
 	if c.head.Variables == "" && c.former != "" {
 		c.head.Variables = r.store.View().Variables(c.origin.Source, c.former, false)
 	}

@@ -69,6 +69,9 @@ func (ch *change) acceptStack(source swarm.SourceID, s AcceptStack, automaticDri
 		record.Transfer = s.Transfer
 	}
 	if source != "" {
+		if ch.recorded && record.Source != "" && record.Source != source {
+			ch.assignVariables(s.Name, record.Source, source)
+		}
 		record.Source = source
 		ch.endLocal()
 		if record.Applied.Local() {

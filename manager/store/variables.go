@@ -17,8 +17,8 @@ type Variables struct {
 	Preview bool            `cbor:"2,keyasint,omitempty"`
 	Content swarm.Digest    `cbor:"3,keyasint,omitempty"` // secret blob
 
-	// Source is the first source that had the stack. As long as it exists, no other source gets the
-	// values by giving a stack the same name.
+	// Source is the first source that had the stack, or the one that it moved to. As long as it exists,
+	// no other source gets the values by giving a stack the same name.
 	Source swarm.SourceID `cbor:"4,keyasint,omitempty"`
 }
 
@@ -84,13 +84,18 @@ func (ch *change) writeVariables(next Variables) {
 	}
 }
 
-// noteVariables updates a stack that was just rendered from its files.
-func (ch *change) noteVariables(record *swarm.StackRecord, s AcceptStack) {
+// assignVariables makes source to the owner of the variables that a stack gets under source from.
+func (ch *change) assignVariables(stack swarm.StackName, from, to swarm.SourceID) {
 	for _, preview := range []bool{false, true} {
-		if content := ch.variables(record.Source, s.Name, preview); content != "" {
-			ch.writeVariables(Variables{Stack: s.Name, Preview: preview, Content: content, Source: record.Source})
+		if content := ch.variables(from, stack, preview); content != "" {
+			ch.writeVariables(Variables{Stack: stack, Preview: preview, Content: content, Source: to})
 		}
 	}
+}
+
+// noteVariables updates a stack that was just rendered from its files.
+func (ch *change) noteVariables(record *swarm.StackRecord, s AcceptStack) {
+	ch.assignVariables(s.Name, record.Source, record.Source)
 	record.VariablesPending = !s.Removed && s.Head.Variables != ch.variables(record.Source, s.Name, false)
 	if s.Head.Variables == "" || s.Head.Content == "" {
 		return
