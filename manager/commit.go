@@ -12,6 +12,7 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/gitsync/signature"
+	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/manager/internal/builds"
 	"github.com/gitswarm/gitswarm/manager/internal/variables"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -28,6 +29,7 @@ type commit struct {
 	notes      []store.StackInputs // of stacks that it did not touch, but that were read again
 	passedOver []swarm.Finding     // files of the commit that look like stacks and are none
 	problem    string              // what of the commit can't be read; the rest is accepted
+	conflicts  []changelog.Part    // its stacks whose names other sources have
 	cache      *sourceCache        // what to remember once the commit is accepted
 
 	inferred      string // the environment, if the source selects none
@@ -70,6 +72,8 @@ type candidate struct {
 	futureRules []*rulefile.Set // of a plan: the rules that count once it is merged
 	future      []swarm.Finding // its violations of them
 
+	fromSibling bool // it moves here from another source, with its stored variables
+
 	approved bool // its risks were judged before
 
 	keepsBuildFailure bool // only its variables changed, and it still needs a build that has failed
@@ -98,6 +102,7 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 		c.inferred = discovered.Environment
 	}
 	c.namesRemovals = a.store.Speaks(swarm.ChangeLevel)
+	c.siblings = a.siblingsOf(view, source.ID, from.Revision, from.Tree)
 	old := a.caches[source.ID]
 	progress := a.progress(view, source, from, old)
 	c.cache.compared = a.compares()
@@ -109,8 +114,9 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 	compare, reruled := c.cache.compared && (old == nil || !old.compared), old != nil && old.rulesChanged(c.cache.rules)
 	for _, f := range found {
 		record, _ := view.Stack(f.Name)
-		if owner, foreign := owner(view, record, source.ID); foreign {
-			c.problem = ownedText(f.Name, owner)
+		owner, foreign := owner(view, record, source.ID)
+		if foreign && !c.adopts(record) {
+			c.refuseName(f.Name, owner)
 			continue
 		}
 		c.cache.found[f.Name] = f
@@ -139,7 +145,7 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 			return nil, err
 		}
 		candidate.origin.Source, candidate.built = source.ID, buildsDone(view, record)
-		candidate.touch = touch
+		candidate.touch, candidate.fromSibling = touch, foreign
 		c.candidates = append(c.candidates, candidate)
 	}
 	if err := a.findFormerNames(ctx, view, c.candidates, c.cache, true); err != nil {
@@ -163,6 +169,15 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 	c.noteNewcomers(discovered.Listed)
 	c.noteDepartures(c.cache)
 	return c, nil
+}
+
+// refuseName refuses a stack that has no record of its own to hold the problem.
+func (c *commit) refuseName(name swarm.StackName, owner swarm.SourceID) {
+	c.problem = ownedText(name, owner)
+	c.conflicts = append(c.conflicts, changelog.Part{
+		Stack: name, To: swarm.Rendered{Revision: c.revision}, NameTaken: true,
+		State: changelog.State{Outcome: changelog.Failed, Cause: changelog.Refused, Reason: c.problem},
+	})
 }
 
 func ownedText(name swarm.StackName, owner swarm.SourceID) string {

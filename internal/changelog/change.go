@@ -119,6 +119,9 @@ type Part struct {
 	To      swarm.Rendered  `cbor:"3,keyasint,omitzero"`
 	Removes bool            `cbor:"4,keyasint,omitempty"`
 
+	// NameTaken marks the refusal of a stack whose name another source has. It does not describe that source's stack.
+	NameTaken bool `cbor:"31,keyasint,omitempty"`
+
 	Services []string       `cbor:"5,keyasint,omitempty"` // that are restarted or scaled
 	Replicas map[string]int `cbor:"6,keyasint,omitempty"` // of a scale
 
@@ -152,6 +155,8 @@ type Request struct {
 	Risks   []swarm.Risk `cbor:"4,keyasint,omitempty"` // of that plan
 
 	RollsBack bool `cbor:"5,keyasint,omitempty"` // the command is a retry that was requested as a rollback
+
+	Parts []Part `cbor:"6,keyasint,omitempty"` // of a new commit, for stacks that the command does not update
 }
 
 // Settlement is the leader's verdict on a part whose cause is Settling.

@@ -53,7 +53,7 @@ func (w wait) changeOf(source swarm.SourceID) (changelog.Change, bool) {
 // partOf returns the awaited change of a stack, and its part. The part is nil if there is none.
 func (w wait) partOf(stack swarm.StackName) (changelog.Change, *changelog.Part) {
 	for _, change := range w.recorded {
-		if part := change.Part(stack); part != nil {
+		if part := change.Part(stack); part != nil && !part.NameTaken {
 			if part.State.Outcome.Failure() {
 				change.ID = changelog.AttemptOf(w.Changes, change, part)
 			}
@@ -101,7 +101,8 @@ func (w wait) judgeChange(r swarm.StackRecord) (Outcome, bool) {
 		return current, ended
 	}
 	source, _ := w.source(r.Source)
-	isNewest := w.goal.Revision == "" || Matches(r.Head.Revision, w.goal.Revision)
+	inherited := part.To.Revision != change.Revision && part.To.Revision == r.Head.Revision // by a force-push
+	isNewest := w.goal.Revision == "" || Matches(r.Head.Revision, w.goal.Revision) || inherited
 	mayBeRepaired := w.goal.Revision != "" && isNewest && w.awaitsRendering(r, source) // by new variables
 	if mayBeRepaired && !ended {
 		return current, false
@@ -215,7 +216,8 @@ func (w wait) departed() (outcomes []Outcome) {
 	for _, change := range w.recorded {
 		for _, stored := range change.Parts {
 			part := *stored
-			if exists[part.Stack] || !w.goal.includes(part.Stack) || !part.State.Outcome.Final() {
+			hasStack := exists[part.Stack] && !part.NameTaken
+			if hasStack || !w.goal.includes(part.Stack) || !part.State.Outcome.Final() {
 				continue
 			}
 			if part.State.Outcome == changelog.Succeeded && !part.Removes {
