@@ -5,6 +5,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/manager/status"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // amend rewords the newest commit, and returns the record of the new one.
@@ -40,6 +41,24 @@ func TestAnAmendedCommitFailsUntilARetrySucceeds(t *testing.T) {
 	s.withAgentPaused(func() { s.crashing = "" })
 	must(t, s.manager.Retry(t.Context(), "shop", "ana"))
 	s.wantExitCode(after, status.CodeHealthy)
+}
+
+func TestTheForgeFollowsARetryOfAnAmendedCommit(t *testing.T) {
+	s := newSite(t)
+	forge := s.withForge("github", "commit_status: {forge: github}\n")
+	s.waitForStatus(forge, "success", "stack shop is healthy")
+	s.image("2")
+	s.withAgentPaused(func() {
+		s.pushAndSync(map[string]string{"shop/compose.yaml": web("2", "")})
+		s.crashes("shop/web")
+	})
+	s.rolloutEnds(2, swarm.PhaseRolledBack)
+	s.amend("reworded")
+	s.waitForStatus(forge, "failure", "shop was rolled back; run `gitswarm status` for details")
+
+	s.withAgentPaused(func() { s.crashing = "" })
+	must(t, s.manager.Retry(t.Context(), "shop", "ana"))
+	s.waitForStatus(forge, "success", "stack shop is healthy")
 }
 
 func TestAnAmendedCommitWaitsForTheSamePlan(t *testing.T) {

@@ -151,7 +151,9 @@ func (p *statusPass) collect(newHead bool) {
 		}
 	}
 	mentionsOthers := recorded && len(head.Parts) == 0 && (switched || len(p.progress.Commits) > 0) // see unchangedText
-	if mentionsOthers || newHead && !recorded {
+	inherited := func(part *changelog.Part) bool { return part.To.Revision != head.Revision }       // by a force-push
+	sharesResult := len(p.progress.Commits) > 0 && slices.ContainsFunc(head.Parts, inherited)
+	if mentionsOthers || sharesResult || newHead && !recorded {
 		p.queue(p.head)
 	}
 }
