@@ -47,9 +47,8 @@ func TestTheForgeFollowsARetryOfAnAmendedCommit(t *testing.T) {
 	s := newSite(t)
 	forge := s.withForge("github", "commit_status: {forge: github}\n")
 	s.waitForStatus(forge, "success", "stack shop is healthy")
-	s.image("2")
 	s.withAgentPaused(func() {
-		s.pushAndSync(map[string]string{"shop/compose.yaml": web("2", "")})
+		s.pushAndSync(map[string]string{"shop/compose.yaml": web("2", withData)})
 		s.crashes("shop/web")
 	})
 	s.rolloutEnds(2, swarm.PhaseRolledBack)
