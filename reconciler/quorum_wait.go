@@ -55,7 +55,7 @@ func (s *changes) describeBlocker(g *quorumGroup, st *replica) (state, remedy st
 	if !st.wanted() || s.begins(st) || s.begun(st) && s.tolerated(st) == nil || s.ownerIsReplaced(g, st) {
 		return "", ""
 	}
-	return "which is not healthy", fmt.Sprintf("repair it, run `gitswarm restart %s`, or remove x-gitswarm.quorum to continue without it", id)
+	return "which is not healthy", fmt.Sprintf("repair it, run `gitswarm restart %s --wait`, or remove x-gitswarm.quorum to continue without it", id)
 }
 
 func (s *judgement) ownerIsReplaced(g *quorumGroup, st *replica) bool {
