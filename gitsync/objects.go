@@ -13,7 +13,9 @@ import (
 	"github.com/go-git/go-billy/v5/osfs"
 	"github.com/go-git/go-git/v5/plumbing"
 	"github.com/go-git/go-git/v5/plumbing/cache"
+	"github.com/go-git/go-git/v5/plumbing/format/objfile"
 	"github.com/go-git/go-git/v5/storage/filesystem"
+	"github.com/go-git/go-git/v5/storage/filesystem/dotgit"
 
 	"github.com/gitswarm/gitswarm/gitsync/pack"
 )
@@ -46,6 +48,7 @@ type objects struct {
 
 	mu      sync.Mutex // go-git's storage is for one goroutine
 	git     *filesystem.Storage
+	loose   *dotgit.DotGit
 	recent  cache.Object              // git's cache
 	folders map[plumbing.Hash][]Entry // decoded, checked
 	held    int                       // entries in folders
@@ -80,7 +83,29 @@ func openObjects(folder billy.Filesystem, remedy string) *objects {
 		recent,
 		filesystem.Options{AlternatesFS: memfs.New(), MaxOpenDescriptors: maxOpenPacks, LargeObjectThreshold: pack.MaxBase},
 	)
-	return &objects{git: git, recent: recent, remedy: remedy, folders: map[plumbing.Hash][]Entry{}, bases: map[plumbing.Hash]bool{}, facts: newObjectCache()}
+	return &objects{
+		git: git, loose: dotgit.New(folder), recent: recent, remedy: remedy,
+		folders: map[plumbing.Hash][]Entry{}, bases: map[plumbing.Hash]bool{}, facts: newObjectCache(),
+	}
+}
+
+// storedSize is EncodedObjectSize, which in go-git 5.19 leaves the file of a loose object open.
+func (o *objects) storedSize(id plumbing.Hash) (int64, error) {
+	if o.indexed { // a cache of fetched packs has no loose objects
+		return o.git.EncodedObjectSize(id)
+	}
+	file, err := o.loose.Object(id)
+	if err != nil {
+		return o.git.EncodedObjectSize(id)
+	}
+	defer file.Close()
+	r, err := objfile.NewReader(file)
+	if err != nil {
+		return 0, err
+	}
+	defer r.Close()
+	_, size, err := r.Header()
+	return size, err
 }
 
 // closeSoon must be called, with mu held, before packs are read. Trees are never closed, so
@@ -150,7 +175,7 @@ func (o *objects) load(kind plumbing.ObjectType, id plumbing.Hash, limit int64) 
 		return o.loadExternal(id, limit)
 	}
 	o.closeSoon()
-	size, err := o.git.EncodedObjectSize(id)
+	size, err := o.storedSize(id)
 	if err != nil {
 		return nil, err
 	}
@@ -205,7 +230,7 @@ func (o *objects) checkBases(id plumbing.Hash) error {
 			break
 		}
 		id = delta.BaseHash()
-		size, err := o.git.EncodedObjectSize(id)
+		size, err := o.storedSize(id)
 		if err != nil {
 			return err
 		}
@@ -238,9 +263,9 @@ func (o *objects) size(id plumbing.Hash) (size int64, err error) {
 		return o.external.ObjectSize(id.String())
 	}
 	o.closeSoon()
-	if size, err = o.git.EncodedObjectSize(id); err != nil {
+	if size, err = o.storedSize(id); err != nil {
 		o.git.Reindex()
-		size, err = o.git.EncodedObjectSize(id)
+		size, err = o.storedSize(id)
 	}
 	if err != nil {
 		o.noteDamage()
