@@ -53,7 +53,7 @@ func (r *renderer) askIfLocalRenamed(ctx context.Context, view *store.View, c *c
 
 // findFormerNames notes which stack each new one continues. That must be known before it is loaded,
 // because it is loaded with that stack's variables. If the cache has all stacks of the source, a
-// stack that disappears while its former name comes back counts too: its rename was reverted. That
+// stack that disappears while a former name of it comes back counts too: its rename was reverted. That
 // overrides an x-gitswarm.was which the restored file still has from an earlier rename.
 func (r *renderer) findFormerNames(ctx context.Context, view *store.View, candidates []*candidate, cache *sourceCache, complete bool) error {
 	for _, c := range candidates {
@@ -66,7 +66,7 @@ func (r *renderer) findFormerNames(ctx context.Context, view *store.View, candid
 				if err != nil {
 					return err
 				}
-				if stack != nil && stack.Was == c.found.Name {
+				if wasCalled(record, stack, c.found.Name) {
 					c.former = record.Name
 				}
 			}
@@ -78,6 +78,13 @@ func (r *renderer) findFormerNames(ctx context.Context, view *store.View, candid
 		}
 	}
 	return nil
+}
+
+// wasCalled reports whether a stack has had a name before. For a rename by an earlier release, only its
+// accepted revision shows that.
+func wasCalled(record swarm.StackRecord, accepted *swarm.Stack, name swarm.StackName) bool {
+	_, recorded := record.FormerNames[name]
+	return accepted != nil && (recorded || accepted.Was == name)
 }
 
 // leavesTree reports whether the cluster has a stack that the cached tree does not.

@@ -106,7 +106,8 @@ func (r *renderer) recordOrigin(ctx context.Context, view *store.View, source sw
 		cache.unread[c.found.Name], cache.was[c.found.Name] = true, c.former // a typo in a rename removes nothing
 		return nil
 	}
-	reverted := c.accepted != nil && c.accepted.Was == c.found.Name // see findFormerNames
+	former, _ := view.Stack(c.former)
+	reverted := wasCalled(former, c.accepted, c.found.Name) // see findFormerNames
 	if !reverted || leavesTree(view, cache, c.stack.Was) {
 		c.former = cmp.Or(c.stack.Was, c.former)
 	}
