@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/internal/util/prose"
@@ -77,6 +78,7 @@ func (a *accepter) checkHeld(ctx context.Context, held map[swarm.StackName]bool,
 		if manual.Held(record) { // neither the source's rules nor its suspension concern an apply
 			source, watched = swarm.Source{}, true
 		}
+		watched = watched || changelog.IsLastHeldPart(record, view.EachStack())
 		// A removal needs no start, unless an earlier release has held it: an upgrade must not remove a stack.
 		removes := isLeaving(record) && waitsAfterAdmission(record)
 		frozen := record.Suspended != "" || record.IsStopped() && !removes

@@ -1,6 +1,7 @@
 package changelog
 
 import (
+	"iter"
 	"slices"
 
 	"github.com/gitswarm/gitswarm/swarm"
@@ -31,4 +32,24 @@ func (p *Part) followJoint(kind Kind, stack Stack, state State) State {
 // resumes reports whether a rollout can go on that another stack's failure had stalled.
 func resumes(before, after swarm.StackRecord) bool {
 	return before.Joint.StalledBy != "" && after.Joint.StalledBy == "" && after.Problem == nil
+}
+
+// IsLastHeldPart reports whether a stack is held only for the other stacks of its change, which have all accepted
+// their parts. It outlasts the removal of its source, because they would otherwise wait for it forever.
+func IsLastHeldPart(r swarm.StackRecord, stacks iter.Seq[*swarm.StackRecord]) bool {
+	if !r.Held() || !r.Joint.Waits || !r.Problem.Hold.Opens.IsZero() {
+		return false
+	}
+	shared := func(commit swarm.Revision) bool { return slices.Contains(r.Joint.Commits, commit) }
+	awaited, awaitsPeer := r.Problem.Hold.After, false
+	for other := range stacks {
+		if other.Name == r.Name || other.Source != r.Source || !slices.ContainsFunc(other.Joint.Commits, shared) {
+			continue
+		}
+		if other.Problem != nil {
+			return false
+		}
+		awaitsPeer = awaitsPeer || awaited == "" || awaited == other.Name
+	}
+	return awaitsPeer
 }

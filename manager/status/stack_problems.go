@@ -35,8 +35,9 @@ func (s Snapshot) problemsOf(r swarm.StackRecord, stack Stack) []Problem {
 	}
 	pending := (r.Held() || r.AwaitsBuild()) && stack.Sync != Suspended
 	applied := stack.Sync == Suspended && r.Applied != nil && !r.Frozen()
-	if (pending || applied) && r.Rollout.Phase == swarm.PhaseWaiting && r.Rollout.Why != "" {
-		found = append(found, rolloutWaitProblem(r)) // the sync state describes the newer commit or the apply
+	detached := stack.Sync == Detached && !r.IsStopped()
+	if hidden := pending || applied || detached; hidden && r.Rollout.Phase == swarm.PhaseWaiting && r.Rollout.Why != "" {
+		found = append(found, rolloutWaitProblem(r)) // the sync state describes something else
 	}
 	if problem, ok := headProblem(r, stack); ok {
 		problem.Subject = stack.Name
