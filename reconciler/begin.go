@@ -74,7 +74,9 @@ func (s *judgement) due() (swarm.Rendered, bool) {
 		return s.view.Record.Healthy, s.view.Healthy != nil // it was replaced by content that has failed before
 	}
 	if r.Withdrawn && !refused && r.Phase != swarm.PhaseRollingBack {
-		return accepted, !s.view.Handovers.Failed || s.restartAsked()
+		problem := s.view.Record.Problem // an unapproved commit must not set the one that it replaces in motion
+		unapproved := problem != nil && problem.Kind == swarm.ProblemApproval
+		return accepted, !s.view.Handovers.Failed && !unapproved || s.restartAsked()
 	}
 
 	switch r.Phase {

@@ -247,7 +247,7 @@ func (h *handovers) failed(peer swarm.StackRecord) bool {
 		switch fixUnderWay := r.Problem != nil && !headFailed(r); {
 		case r.Held() && r.Problem.Hold.Failed:
 			return r.Problem.Hold.After != h.stack.Record.Name
-		case withdrawn && fixUnderWay && r.Problem.Kind == swarm.ProblemApproval:
+		case withdrawn && fixUnderWay && h.awaitsApproval(r):
 			return true
 		case r.Removing && r.Rollout.Handover.Failed: // its receiver comes next
 		case r.Removing, fixUnderWay:
@@ -261,6 +261,14 @@ func (h *handovers) failed(peer swarm.StackRecord) bool {
 		}
 	}
 	return false
+}
+
+// awaitsApproval reports whether a stack's newest commit needs approval, or is held for a stack that does.
+func (h *handovers) awaitsApproval(r swarm.StackRecord) bool {
+	if r.Held() {
+		r = h.record(r.Problem.Hold.After)
+	}
+	return r.Problem != nil && r.Problem.Kind == swarm.ProblemApproval
 }
 
 func headFailed(r swarm.StackRecord) bool {
