@@ -48,7 +48,7 @@ func rollbackEffects(record swarm.StackRecord, from, to *swarm.Stack) (warnings 
 	}
 	for _, service := range to.Services {
 		if replicas, scaled := record.ReplicasOf(&service); scaled && replicas != service.Replicas {
-			warnings = append(warnings, fmt.Sprintf("%s/%s stays scaled to %d; to undo that, run `gitswarm scale %[1]s/%[2]s=%[4]d`",
+			warnings = append(warnings, fmt.Sprintf("%s/%s stays scaled to %d; to undo that, run `gitswarm scale %[1]s/%[2]s=%[4]d --wait`",
 				record.Name, service.Name, replicas, service.Replicas))
 		}
 	}

@@ -26,7 +26,7 @@ func TestRollbackNamesWhatStaysDown(t *testing.T) {
 	want := []string{
 		"shop loses a.test, port 8080/tcp, service db; to return what has moved from another stack, " +
 			"roll back that stack too, or revert the commit",
-		"shop/web stays scaled to 0; to undo that, run `gitswarm scale shop/web=2`",
+		"shop/web stays scaled to 0; to undo that, run `gitswarm scale shop/web=2 --wait`",
 	}
 	if got := rollbackEffects(record, from, to); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)

@@ -141,7 +141,7 @@ func (s Snapshot) syncProblem(r swarm.StackRecord, stack Stack) (Problem, bool) 
 			text := fmt.Sprintf("%s paused: %s", cmp.Or(r.Rollout.Operator, "restart"), r.Rollout.Why)
 			command := "gitswarm retry " + name
 			if r.Problem != nil { // a retry is for the newest commit, which is blocked
-				command = strings.TrimSuffix("gitswarm restart "+name+"/"+swarm.DeclaredService(failedService(r.Rollout)), "/")
+				command = strings.TrimSuffix("gitswarm restart "+name+"/"+swarm.DeclaredService(failedService(r.Rollout)), "/") + " --wait"
 			}
 			unplaced := func(t swarm.Task) bool {
 				return t.Service.Name() == failedService(r.Rollout) && t.Node == "" && t.Status.State.Live()
