@@ -113,7 +113,7 @@ func (a *accepter) deployVariables(ctx context.Context, view *store.View, source
 	if err != nil {
 		return false, err
 	}
-	discovered, err := gitsync.Discover(from.Tree, search(view, source))
+	discovered, err := discoverEarlier(from.Tree, search(view, source))
 	if err != nil {
 		return false, err
 	}
@@ -165,6 +165,18 @@ func (a *accepter) deployVariables(ctx context.Context, view *store.View, source
 		}
 	}
 	return true, a.write(ctx, p, store.Command{AcceptStacks: accept})
+}
+
+// discoverEarlier finds the stacks of a deployed commit, which may be from before the source had an environment.
+func discoverEarlier(tree *gitsync.Tree, search gitsync.Search) (gitsync.Discovered, error) {
+	discovered, err := gitsync.Discover(tree, search)
+	if err != nil && search.Environment != "" {
+		search.Environment = ""
+		if plain, plainErr := gitsync.Discover(tree, search); plainErr == nil && plain.Environment == "" {
+			return plain, nil
+		}
+	}
+	return discovered, err
 }
 
 // earlierCommit returns a commit of a source, and fetches it if it is no longer cached.
