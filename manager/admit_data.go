@@ -106,7 +106,7 @@ func (r *renderer) guardData(ctx context.Context, p *proposal) (failed error) {
 			change.Running = withoutApprovedRemovals(change.Running, c.accepted, c.stack)
 		}
 		if !change.Resumed { // only a later commit can drop a takeover
-			change.Dropped = p.unclaimed(c)
+			change.Dropped, change.Refused = p.unclaimed(c), r.refusedGivers(ctx, p, c)
 		}
 		for _, question := range slices.Backward(cluster.CheckData(change)) {
 			c.ask(question.Alternative, question.Risk)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/manager/internal/guard"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -35,6 +36,27 @@ func (p *proposal) keepTakeovers(c *candidate) {
 		mounts = slices.Concat(mounts, extraMounts(cmp.Or(c.pending, c.accepted), c.healthy))
 	}
 	c.problem.Promised, c.problem.PendingMounts = p.promised(c), slices.Compact(slices.Sorted(slices.Values(mounts)))
+}
+
+// refusedGivers returns guard.Change.Refused: the writers of the stacks that were refused in the commit with
+// which a candidate has been waiting. Once it has asked about them, later commits ask too.
+func (r *renderer) refusedGivers(ctx context.Context, p *proposal, c *candidate) (writers []guard.Writer) {
+	waited := c.record.Problem != nil && c.record.Problem.Kind == swarm.ProblemWaiting
+	asked := slices.ContainsFunc(risksOf(c.record.Problem), func(r swarm.Risk) bool { return r.Code == swarm.RiskDisplacedData })
+	if !waited && !asked {
+		return nil
+	}
+	for other := range p.view.EachStack() {
+		kind := cmp.Or(other.Problem, &swarm.Problem{}).Kind
+		refused := kind == swarm.ProblemLoad || kind == swarm.ProblemPolicy
+		related := other.Source == c.record.Source && (asked || other.Head.Revision == c.record.Head.Revision)
+		repairs := func(k *candidate) bool { return k.found.Name == other.Name && k.proceeds() }
+		if refused && related && !slices.ContainsFunc(p.candidates, repairs) {
+			healthy, _ := r.content(ctx, other.Healthy.Content) // a lost revision must not block a new commit
+			writers = append(writers, guard.WritersOf(healthy)...)
+		}
+	}
+	return writers
 }
 
 // extraMounts returns what one revision writes and another does not. Either may be nil.

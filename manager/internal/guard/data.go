@@ -16,7 +16,8 @@ const revert = "revert the change to keep using the data"
 // CheckData returns the ways in which a change would separate services from their data.
 func (k Cluster) CheckData(c Change) []Question {
 	return slices.Concat(k.hiddenData(c), k.strandedDirectories(c), k.displacedData(c), k.emptyNamesakes(c),
-		k.droppedTakeovers(c), k.forgottenDirectories(c), k.undeclaredRenames(c), k.detachedNamesakes(c))
+		k.droppedTakeovers(c), k.forgottenDirectories(c), k.undeclaredRenames(c), k.detachedNamesakes(c),
+		k.refusedNamesakes(c))
 }
 
 func (k Cluster) hiddenData(c Change) (found []Question) {
@@ -248,15 +249,7 @@ func (k Cluster) detachedNamesakes(c Change) (found []Question) {
 	}
 	for _, w := range WritersOf(c.Next) {
 		for _, former := range k.Detached() {
-			for _, mount := range former.Spec.Mounts {
-				startsEmpty := func(m swarm.Mount) bool {
-					return m.Target == mount.Target && m.Kind == swarm.MountVolume && k.HoldsData(swarm.VolumeID(m.WrittenData(w.Stack))) == ""
-				}
-				id := swarm.VolumeID(mount.WrittenData(former.Stack))
-				namesake := former.Service.Name == w.Service.Name && former.MayKeepDataAt(mount.Target)
-				if !namesake || !slices.ContainsFunc(w.Spec.Mounts, startsEmpty) || k.HoldsData(id) == "" {
-					continue
-				}
+			for _, id := range k.missedByNamesake(w, former) {
 				risk := c.risk(swarm.RiskUndeclaredRename, w.Service.Name, string(id),
 					"%s would start empty, while %s, whose source was removed, has data in volume %s", w.Service.Name, former.ID(), k.shown(id))
 				found = append(found, Question{risk, fmt.Sprintf("if this is a rename, add `x-gitswarm: {was: %s}` to the Compose file", former.Stack)})
@@ -264,6 +257,36 @@ func (k Cluster) detachedNamesakes(c Change) (found []Question) {
 		}
 	}
 	return found
+}
+
+// refusedNamesakes finds the databases that start empty although they may be moving from a refused stack.
+// That stack would have asked about the data that it leaves.
+func (k Cluster) refusedNamesakes(c Change) (found []Question) {
+	for _, former := range c.Refused {
+		for _, w := range NewWriters(c.Before, c.Next) {
+			for _, id := range k.missedByNamesake(w, former) {
+				found = append(found, Question{c.risk(swarm.RiskDisplacedData, w.Service.Name, string(id),
+					"%s would start empty, while %s, whose commit was refused, has data in volume %s",
+					w.Service.Name, former.ID(), k.shown(id)), "if the service moves, mount that volume"})
+			}
+		}
+	}
+	return found
+}
+
+// missedByNamesake returns the volumes with a former writer's data for which its namesake has empty ones.
+func (k Cluster) missedByNamesake(w, former Writer) (missed []swarm.VolumeID) {
+	for _, mount := range former.Spec.Mounts {
+		startsEmpty := func(m swarm.Mount) bool {
+			return m.Target == mount.Target && m.Kind == swarm.MountVolume && k.HoldsData(swarm.VolumeID(m.WrittenData(w.Stack))) == ""
+		}
+		id := swarm.VolumeID(mount.WrittenData(former.Stack))
+		namesake := former.Service.Name == w.Service.Name && former.MayKeepDataAt(mount.Target)
+		if namesake && slices.ContainsFunc(w.Spec.Mounts, startsEmpty) && k.HoldsData(id) != "" {
+			missed = append(missed, id)
+		}
+	}
+	return missed
 }
 
 // orphanNamed returns a volume with the given name that a removed stack leaves behind, and its node.

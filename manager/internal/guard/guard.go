@@ -40,6 +40,7 @@ type Change struct {
 
 	WorkTree string           // the project's directory, if `gitswarm up` runs the stack
 	Dropped  []swarm.VolumeID // that it was approved to take over, and that no stack declares any more
+	Refused  []Writer         // of stacks that may be giving it a database, but whose commit was refused
 
 	New      bool // its files have never been accepted under this name
 	Resumed  bool // it was admitted earlier, so the other stacks of its commit may be ahead of it or behind
