@@ -71,6 +71,20 @@ func (s *situation) formerWriters(successor *replica, g target) (former []*repli
 	return former
 }
 
+// hasMadeWay reports whether a removed replica is empty, and the task that takes over its data is ready.
+// A replacement, as for a drain, would be stopped again at once.
+func (s *judgement) hasMadeWay(former *replica) bool {
+	if former.service.want != nil || former.any((*task).staying) {
+		return false
+	}
+	takesOver := func(st *replica) bool {
+		goal := st.service.goal()
+		keeper := s.keeper(st, goal)
+		return keeper != nil && s.ready(keeper) && s.withinBudget(st) && slices.Contains(s.formerWriters(st, goal), former)
+	}
+	return slices.ContainsFunc(s.services, func(sv *service) bool { return slices.ContainsFunc(sv.replicas, takesOver) })
+}
+
 // writeSameData compares by volume IDs, because a stack can also mount its own volume as an external one.
 func (s *situation) writeSameData(a, b *swarm.Service) bool {
 	stack := s.view.Record.Name

@@ -97,6 +97,8 @@ func (s *changes) leaveRest(sv *service) {
 			s.clear(st)
 		case sv.back, s.rollout.Phase == swarm.PhaseFailed, s.abandoned(st): // added by what failed: it is not started again
 			s.pushGoers(st)
+		case s.hasMadeWay(st):
+			s.pushGoers(st)
 		default:
 			s.tend(st, s.own(st), false)
 		}
