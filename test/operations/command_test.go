@@ -225,7 +225,11 @@ func (w *world) follow(subject string) {
 	left := w.last.is("leave") && w.last.exit == 0                                  // retire has removed the node
 	over := w.last != nil && slices.Contains(suggestion(w.last.text()), "--cancel") // the cluster is at rest by now
 	if subject == "" && w.last != nil && !left && !over {
-		w.runSuggested(w.last.invocation, suggestion(w.last.text()))
+		last := w.last
+		if last.is("down") && strings.Contains(last.text(), "run `gitswarm up` and then") {
+			w.run(invocation{dir: last.dir, args: []string{"up"}})
+		}
+		w.runSuggested(last.invocation, suggestion(last.text()))
 	}
 	tried := map[string]bool{}
 	// Status offers a newer image until the stack's rollout has begun, and quotes the remedy for a past failure.
