@@ -23,6 +23,8 @@ type Decision struct {
 	AskAt      time.Time    `cbor:"-"`                     // when time alone may change the answer; zero means never
 
 	Due map[string]Due `cbor:"130,keyasint,omitempty"` // next starts by the clock, by service; the zero Due forgets a service, others stay
+
+	Watch []ResponseWatch `cbor:"-" json:"-"` // by service
 }
 
 // Desire asks a node something new of a task.

@@ -117,6 +117,8 @@ type NodeDescription struct {
 
 	Unserved Unserved `cbor:"150,keyasint,omitzero"`
 
+	FailingRoutes []FailingRoute `cbor:"470,keyasint,omitempty" json:",omitempty"` // by service and route
+
 	API APIStatus `cbor:"265,keyasint,omitzero"`
 
 	Volumes *VolumeReport `cbor:"160,keyasint,omitempty"`

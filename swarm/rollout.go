@@ -247,6 +247,8 @@ type Rollout struct {
 
 	// Withdrawn means that it failed only because another stack did. It begins again when that one recovers.
 	Withdrawn bool `cbor:"371,keyasint,omitempty" json:",omitempty"`
+
+	Verifications []Verification `cbor:"470,keyasint,omitempty" json:",omitempty"` // by service
 }
 
 // Ended is a rollout that is over.

@@ -11,6 +11,7 @@ package wire
 import (
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/observation"
 	"github.com/gitswarm/gitswarm/internal/usage"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -103,6 +104,7 @@ type Open struct {
 	Find    string                `cbor:"40,keyasint,omitempty"`  // a URL: what the node does with a request for it
 	Quiet   []swarm.StackName     `cbor:"41,keyasint,omitempty"`  // previews: for how long no request came for them
 	Traffic bool                  `cbor:"170,keyasint,omitempty"` // request counts of the services that are being rolled out
+	Observe *observation.Query    `cbor:"470,keyasint,omitempty"`
 	Volume  *swarm.VolumeRequest  `cbor:"120,keyasint,omitempty"`
 	Pull    *swarm.PullRequest    `cbor:"121,keyasint,omitempty"`
 	Image   *ImageCommand         `cbor:"225,keyasint,omitempty"`
@@ -128,6 +130,7 @@ type UpFrame struct {
 	Found   *swarm.FoundRoute      `cbor:"40,keyasint,omitempty"`
 	Quiet   []time.Duration        `cbor:"41,keyasint,omitempty"` // in the order of the question
 	Traffic []swarm.TrafficReport  `cbor:"170,keyasint,omitempty"`
+	Observe *observation.Report    `cbor:"470,keyasint,omitempty"`
 	Image   *ImageResult           `cbor:"225,keyasint,omitempty"`
 	Volume  *swarm.VolumeFrame     `cbor:"120,keyasint,omitempty"`
 	Sync    *swarm.SyncFrame       `cbor:"140,keyasint,omitempty"`

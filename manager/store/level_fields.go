@@ -201,10 +201,14 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.NodeDescription]("MTU"):          swarm.ConditionsLevel,
 
 		fieldOf[swarm.NodeDescription]("Unserved"): 15,
-		fieldOf[swarm.Route]("GuardHost"):          15,
-		fieldOf[swarm.Task]("Exclusive"):           15,
-		fieldOf[swarm.TaskStatus]("OOMKills"):      15,
-		fieldOf[swarm.TaskStatus]("Unready"):       15,
+
+		fieldOf[swarm.NodeDescription]("FailingRoutes"): swarm.ChangeLevel,
+		fieldOf[swarm.Rollout]("Verifications"):         swarm.ChangeLevel,
+
+		fieldOf[swarm.Route]("GuardHost"):     15,
+		fieldOf[swarm.Task]("Exclusive"):      15,
+		fieldOf[swarm.TaskStatus]("OOMKills"): 15,
+		fieldOf[swarm.TaskStatus]("Unready"):  15,
 
 		fieldOf[Operate]("Stop"):  swarm.VariablesLevel,
 		fieldOf[Operate]("Start"): swarm.VariablesLevel,

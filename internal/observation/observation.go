@@ -1,0 +1,67 @@
+// Package observation defines how the leader asks nodes what the routes of a service respond. It neither
+// measures nor judges the responses.
+package observation
+
+import (
+	"slices"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/util/codec"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// MaxWindow is the age of the oldest requests that nodes count.
+const MaxWindow = 5 * time.Minute
+
+// Query asks one node about one service. It uses ages, so that clocks need not agree.
+type Query struct {
+	Service    swarm.ServiceID `cbor:"1,keyasint,omitempty"`
+	Window     time.Duration   `cbor:"2,keyasint,omitempty"` // for Report.Visitors
+	WarmWindow time.Duration   `cbor:"3,keyasint,omitempty"` // for Report.Warm
+
+	// With Task, the node requests the roots from that replica, once it has applied the routes with this digest.
+	Task    swarm.TaskID  `cbor:"4,keyasint,omitempty"`
+	OldTask swarm.TaskID  `cbor:"5,keyasint,omitempty"`
+	Routes  swarm.Digest  `cbor:"6,keyasint,omitempty"`
+	Timeout time.Duration `cbor:"7,keyasint,omitempty"` // of the requests for the roots
+}
+
+// Report is the response to a Query, or the sum of several.
+type Report struct {
+	Visitors swarm.ResponseCounts `cbor:"1,keyasint,omitzero"`
+	Warm     swarm.ResponseCounts `cbor:"2,keyasint,omitzero"` // the requests that began after the warm-up
+
+	Roots    []swarm.RootResponse `cbor:"3,keyasint,omitempty"`
+	OldRoots []swarm.RootResponse `cbor:"4,keyasint,omitempty"` // of OldTask; requested only if one of Roots has failed
+}
+
+// Result is what the leader knows about a swarm.ResponseWatch.
+type Result struct {
+	Key   uint64
+	Began time.Time
+	At    time.Time // when Report was requested; zero until there is one
+	Report
+}
+
+// DigestOf identifies the routes of a service, whether or not their encrypted steps have been filled in.
+func DigestOf(routes []swarm.Route) swarm.Digest {
+	routes = slices.Clone(routes)
+	for i := range routes {
+		if routes[i].Line = 0; routes[i].Sealed != "" {
+			routes[i].Steps = nil
+		}
+	}
+	digest, _ := codec.Digest(routes) // routes are stored in this encoding, so it cannot fail
+	return digest
+}
+
+// Forwards reports whether a route sends visitors' requests to replicas.
+func Forwards(route swarm.Route) bool {
+	return route.Port != 0 && route.Closed == "" && !route.Maintenance.Enabled && (route.Plain || route.TLS)
+}
+
+// CanObserve reports whether a node serves routes and understands a Query.
+func CanObserve(node swarm.Node) bool {
+	d := node.Description
+	return node.State != swarm.NodeDown && d.Level >= swarm.ChangeLevel && slices.ContainsFunc(d.HostPorts, swarm.HostPort.Answers)
+}
