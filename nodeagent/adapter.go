@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/nodeagent/internal/imagetransfer"
+	"github.com/gitswarm/gitswarm/nodeagent/internal/routehealth"
 	"github.com/gitswarm/gitswarm/nodeagent/network"
 	"github.com/gitswarm/gitswarm/nodeagent/router"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime"
@@ -27,6 +28,7 @@ var (
 		leaseEnforcer
 	} = (*runtime.Runtime)(nil)
 	_ routerExtras      = (*router.Client)(nil)
+	_ routehealth.Proxy = (*router.Client)(nil)
 	_ connectionCounter = (*network.Network)(nil)
 )
 

@@ -27,6 +27,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/usage"
 	"github.com/gitswarm/gitswarm/internal/wire"
+	"github.com/gitswarm/gitswarm/nodeagent/internal/routehealth"
 	"github.com/gitswarm/gitswarm/nodeagent/network"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -97,6 +98,8 @@ type Agent struct {
 	keys      []swarm.NodeKey    // of the last Set
 	conflicts []network.Conflict // of the last Set
 
+	routeHealth *routehealth.Monitor
+
 	leaseWanted chan struct{} // a task waits for its first lease
 	stopping    chan struct{} // the daemon is about to stop, see AnnounceRestart
 	restarting  atomic.Bool   // likewise
@@ -133,7 +136,7 @@ type Agent struct {
 // New returns an agent at rest.
 func New(config Config) *Agent {
 	parallel := cmp.Or(config.Parallel, 8)
-	return &Agent{
+	a := &Agent{
 		config:   config,
 		runtime:  extendRuntime(config.Runtime),
 		router:   extend[routerExtras](config.Router, minimal{}),
@@ -159,6 +162,8 @@ func New(config Config) *Agent {
 		leaseWanted: make(chan struct{}, 1),
 		stopping:    make(chan struct{}, 1),
 	}
+	a.routeHealth = routehealth.New(extend[routehealth.Proxy](config.Router, nil), a.Redescribe)
+	return a
 }
 
 // Run adopts what runs on the node and makes it follow its assignment, until
@@ -189,6 +194,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	group.Go(func() error { return a.watchLogErrors(ctx) })
 	group.Go(func() error { return a.goOnAlone(ctx) })
 	group.Go(func() error { return a.reportWaitingPreviews(ctx) })
+	group.Go(func() error { return a.routeHealth.Run(ctx) })
 	a.begin()
 
 	err := group.Wait()

@@ -119,6 +119,7 @@ func (a *Agent) serveRoutes(ctx context.Context, config network.Config) error {
 		return fmt.Errorf("serve routes: %w", err)
 	}
 	a.routing = len(table.Routes) > 0
+	a.routeHealth.SetServices(services)
 	a.faults.logNew(a.router, a.log)
 	return missing
 }

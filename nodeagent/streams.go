@@ -110,6 +110,7 @@ func (a *Agent) handlers() []wire.Handler {
 		wire.PullRPC.Handle(a.pull),
 		wire.ImagesRPC.Handle(a.serveImages),
 		wire.TrafficRPC.Handle(a.trafficReports),
+		wire.ObserveRPC.Handle(a.routeHealth.Observe),
 		wire.FarEndsRPC.Handle(func(context.Context, bool) ([]swarm.WireGuardPeer, error) { return a.config.Network.FarEnds() }),
 		wire.QuietRPC.Handle(func(_ context.Context, stacks []swarm.StackName) ([]time.Duration, error) {
 			return a.router.Quiet(stacks)

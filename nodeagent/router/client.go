@@ -22,6 +22,7 @@ import (
 type Client struct {
 	keeper  *supervisor.Keeper
 	waiting chan []swarm.StackName
+	failed  chan []swarm.ServiceID
 
 	mu        sync.Mutex // guards the fields below
 	lastTable *Table     // nil if the next table must be sent in full
@@ -29,7 +30,7 @@ type Client struct {
 
 // NewClient returns a Client for the router process supervised by k.
 func NewClient(k *supervisor.Keeper) *Client {
-	return &Client{keeper: k, waiting: make(chan []swarm.StackName, 1)}
+	return &Client{keeper: k, waiting: make(chan []swarm.StackName, 1), failed: make(chan []swarm.ServiceID, 1)}
 }
 
 // Listen sets the router's HTTP (plain) and HTTPS (secure) listen addresses, which take effect with
@@ -141,6 +142,12 @@ func (c *Client) Access() (records []AccessRecord, lost int, err error) {
 	results, err := c.query(queryRequest{Access: true})
 	for _, r := range results {
 		records, lost = append(records, r.Access...), lost+r.Lost
+		if len(r.Failed) > 0 {
+			select {
+			case c.failed <- r.Failed:
+			default: // the next failure reports them again
+			}
+		}
 		if len(r.Waiting) > 0 {
 			select {
 			case c.waiting <- r.Waiting:

@@ -35,6 +35,7 @@ type exchange struct {
 	streaming    bool   // the body is streamed, not buffered
 	bodyConsumed bool   // part of a streamed body was sent, so the request cannot be retried
 	needNewConn  bool   // a previous attempt lost its connection, so bypass the pool
+	connected    bool   // a replica has accepted the connection
 
 	received, sent int64    // body bytes
 	status         int      // response status code

@@ -34,6 +34,7 @@ func (s *Server) respond(x *exchange) *response {
 	if resp == nil {
 		resp = x.proxy()
 	}
+	s.sampleOutcome(x, resp)
 	resp, custom := s.current.Load().withCustomPage(x, resp)
 	for i := passed - 1; i >= 0; i-- {
 		x.route.middlewares[i].onResponse(x, resp)

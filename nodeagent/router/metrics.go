@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gitswarm/gitswarm/nodeagent/internal/outcomes"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -22,6 +23,7 @@ type routeMetrics struct {
 	duration  atomic.Int64 // sum, in nanoseconds
 	received  atomic.Int64 // body bytes
 	sent      atomic.Int64
+	outcomes  outcomes.Recorder
 }
 
 func (c *routeMetrics) observe(x *exchange, elapsed time.Duration) {

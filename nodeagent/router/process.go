@@ -11,6 +11,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/supervisor"
 	"github.com/gitswarm/gitswarm/internal/util/codec"
 	"github.com/gitswarm/gitswarm/internal/util/sandbox"
+	"github.com/gitswarm/gitswarm/nodeagent/internal/outcomes"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -112,6 +113,9 @@ type queryRequest struct {
 
 	Quiet   []swarm.StackName `cbor:"6,keyasint,omitempty"` // previews whose idle time to report
 	Traffic bool              `cbor:"7,keyasint,omitempty"` // request counts of the traffic splits
+
+	Outcomes swarm.ServiceID `cbor:"8,keyasint,omitempty"` // service whose requests within Window to summarize
+	Window   time.Duration   `cbor:"9,keyasint,omitempty"`
 }
 
 type queryResponse struct {
@@ -125,6 +129,9 @@ type queryResponse struct {
 	Waiting []swarm.StackName `cbor:"8,keyasint,omitempty"` // set with Access: idle previews that have pending requests
 
 	Traffic []swarm.TrafficReport `cbor:"9,keyasint,omitempty"`
+
+	Outcomes []outcomes.Summary `cbor:"10,keyasint,omitempty"`
+	Failed   []swarm.ServiceID  `cbor:"11,keyasint,omitempty"` // set with Access: services with failed requests
 }
 
 // Answer handles an encoded query from a Client and returns the encoded response.
@@ -139,7 +146,10 @@ func (s *Server) Answer(data []byte) ([]byte, error) {
 	}
 	if q.Access {
 		r.Access, r.Lost = s.accessLog.drain()
-		r.Waiting = s.previewsToWake()
+		r.Waiting, r.Failed = s.previewsToWake(), s.failed.drain()
+	}
+	if q.Outcomes != "" {
+		r.Outcomes = s.summarizeOutcomes(q.Outcomes, q.Window)
 	}
 	if len(q.Quiet) > 0 {
 		r.Quiet = s.idleTimes(q.Quiet, time.Now())

@@ -23,6 +23,7 @@ type Server struct {
 	current   atomic.Pointer[snapshot]
 	metrics   metricsRegistry
 	accessLog accessLog
+	failed    serviceSet     // with failed requests since the daemon last asked
 	roots     *x509.CertPool // root CAs for forward auth
 	frontend
 

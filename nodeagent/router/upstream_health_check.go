@@ -134,11 +134,8 @@ func (c *healthCheck) probe(ctx context.Context, r *replica) bool {
 
 // request sends one health check on a connection of its own. An empty host means r's address.
 func (c *healthCheck) request(ctx context.Context, r *replica, scheme, host string) bool {
-	h2c := r.protocol(c.route) == swarm.SchemeH2C
-	client := &http.Transport{DisableKeepAlives: true, TLSClientConfig: upstreamTLSConfig(host), TLSHandshakeTimeout: c.Timeout, Protocols: new(http.Protocols)}
-	client.Protocols.SetHTTP1(!h2c)
-	client.Protocols.SetHTTP2(!h2c)
-	client.Protocols.SetUnencryptedHTTP2(h2c)
+	client := singleUseTransport(r.protocol(c.route), host)
+	client.TLSHandshakeTimeout = c.Timeout
 	defer client.CloseIdleConnections()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+"://"+r.address+c.Path, nil)
 	if err != nil {
@@ -154,4 +151,17 @@ func (c *healthCheck) request(ctx context.Context, r *replica, scheme, host stri
 		return resp.StatusCode == c.Status
 	}
 	return resp.StatusCode >= 200 && resp.StatusCode < 400
+}
+
+// singleUseTransport returns a transport for one request of the node's own to a replica.
+func singleUseTransport(scheme swarm.RouteScheme, serverName string) *http.Transport {
+	h2c := scheme == swarm.SchemeH2C
+	client := &http.Transport{
+		DisableKeepAlives: true, TLSClientConfig: upstreamTLSConfig(serverName), TLSHandshakeTimeout: minHandshakeTimeout,
+		Protocols: new(http.Protocols),
+	}
+	client.Protocols.SetHTTP1(!h2c)
+	client.Protocols.SetHTTP2(!h2c)
+	client.Protocols.SetUnencryptedHTTP2(h2c)
+	return client
 }

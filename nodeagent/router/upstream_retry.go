@@ -36,6 +36,7 @@ func (x *exchange) proxy() *response {
 		r := x.replica
 		resp, err := x.roundTrip(r)
 		x.countAttempt(resp, err)
+		x.connected = x.connected || !errors.Is(err, errDialFailed)
 		if err == nil {
 			r.recordSuccess()
 			x.setStickyCookie(resp)

@@ -1,0 +1,225 @@
+// Package outcomes keeps a fixed-size sample of a route's recent requests, and counts the failures that say
+// something about the service rather than about a client. It stores only hashes, and sets no thresholds.
+package outcomes
+
+import (
+	"hash/maphash"
+	"math"
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+const (
+	maxSamples    = 256
+	maxURLs       = 512 // per generation
+	clientBuckets = 64
+	maxPerSecond  = 20 // samples per bucket, so that one client cannot displace all others
+
+	// minClients must fail on URLs that have never worked before those failures count.
+	minClients = 3
+
+	// A change in the error rate needs this many samples after it, and this log-likelihood ratio.
+	minAfterChange = 4
+	changeEvidence = 9
+)
+
+var seed = maphash.MakeSeed()
+
+// Request is a request with its outcome.
+type Request struct {
+	Start             time.Time
+	Client            netip.Addr
+	Method, Host, URL string
+	Status            int
+	Unreachable       bool // no replica could be asked, so the URL is not to blame
+}
+
+type sample struct {
+	start       int64 // Unix nanoseconds
+	client, url uint32
+	failed      bool
+	unavailable bool
+	shouldWork  bool
+}
+
+// Recorder holds the sample of one route. The zero value is ready for use.
+type Recorder struct {
+	quota [clientBuckets]atomic.Int64 // Unix seconds times maxPerSecond, plus the samples taken in that second
+
+	mu      sync.Mutex
+	samples []sample // a ring
+	next    int
+
+	// The URLs that have worked, in two generations. Those in use move on to the newer one.
+	worked, workedEarlier map[uint32]bool
+}
+
+// Wants reports whether to Add a request. It does not depend on the outcome, so the sample is unbiased.
+func (r *Recorder) Wants(client netip.Addr, start time.Time) bool {
+	quota, first := &r.quota[hashClient(client)%clientBuckets], start.Unix()*maxPerSecond
+	used := quota.Load()
+	if used == first+maxPerSecond {
+		return false
+	}
+	if used < first || used > first+maxPerSecond {
+		used = first
+	}
+	quota.Store(used + 1) // a lost update only admits one more
+	return true
+}
+
+// hashClient treats an IPv6 /64 as one client.
+func hashClient(client netip.Addr) uint32 {
+	address := client.As16()
+	if client.Is6() && !client.Is4In6() {
+		clear(address[8:])
+	}
+	return uint32(maphash.Comparable(seed, address))
+}
+
+// Add records a request, and reports whether it has failed.
+func (r *Recorder) Add(request Request) bool {
+	response := swarm.RootResponse{Status: request.Status}
+	s := sample{
+		start: request.Start.UnixNano(), client: hashClient(request.Client),
+		url:    uint32(maphash.Comparable(seed, [...]string{request.Method, request.Host, request.URL})),
+		failed: response.Failed(), unavailable: response.Unavailable(),
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if request.Status < 400 || r.workedEarlier[s.url] {
+		if r.worked == nil || len(r.worked) >= maxURLs {
+			r.worked, r.workedEarlier = map[uint32]bool{}, r.worked
+		}
+		r.worked[s.url] = true
+	}
+	s.shouldWork = request.Unreachable || r.worked[s.url] || r.worked == nil && request.URL == "/"
+	if len(r.samples) < maxSamples {
+		r.samples = append(r.samples, s)
+	} else {
+		r.samples[r.next], r.next = s, (r.next+1)%maxSamples
+	}
+	return s.failed
+}
+
+// Summary describes the requests to a route since its error rate last changed.
+type Summary struct {
+	Route  string               `cbor:"1,keyasint,omitempty"`
+	Counts swarm.ResponseCounts `cbor:"2,keyasint,omitzero"`
+
+	// Repeated are the failures of one client on one URL that never works, while other URLs do.
+	Repeated int `cbor:"3,keyasint,omitempty"`
+
+	FirstFailure time.Time `cbor:"4,keyasint,omitzero"`
+	LastFailure  time.Time `cbor:"5,keyasint,omitzero"`
+	HasWorked    bool      `cbor:"6,keyasint,omitempty"` // any request, at any time
+}
+
+// Summarize counts the requests that began after since.
+func (r *Recorder) Summarize(since time.Time) Summary {
+	r.mu.Lock()
+	samples := slices.Concat(r.samples[r.next:], r.samples[:r.next])
+	summary := Summary{HasWorked: r.worked != nil}
+	r.mu.Unlock()
+
+	samples = slices.DeleteFunc(samples, func(s sample) bool { return s.start < since.UnixNano() })
+	samples = withoutClientFaults(samples)
+	for at := lastChange(samples); at > 0; at = lastChange(samples) {
+		samples = samples[at:]
+	}
+	summary.Counts.Requests, summary.Repeated = len(samples), repeated(samples)
+	for _, s := range samples {
+		if !s.failed {
+			continue
+		}
+		summary.LastFailure = time.Unix(0, s.start)
+		if summary.Counts.Failed++; summary.Counts.Failed == 1 {
+			summary.FirstFailure = summary.LastFailure
+		}
+		if s.unavailable {
+			summary.Counts.Unavailable++
+		}
+	}
+	return summary
+}
+
+// withoutClientFaults leaves out what a scanner or a broken client causes: failures on URLs that have never
+// worked, and the worst client's requests for URLs that others get.
+func withoutClientFaults(samples []sample) []sample {
+	failures, strangers := map[uint32]int{}, map[uint32]bool{}
+	var worst uint32
+	first := len(samples)
+	for i, s := range samples {
+		if !s.failed {
+			continue
+		}
+		first = min(first, i)
+		if failures[s.client]++; failures[s.client] > failures[worst] {
+			worst = s.client
+		}
+		if !s.shouldWork {
+			strangers[s.client] = true
+		}
+	}
+	othersGet := map[uint32]bool{}
+	for _, s := range samples[first:] {
+		if s.client != worst {
+			othersGet[s.url] = !s.failed
+		}
+	}
+	return slices.DeleteFunc(samples, func(s sample) bool {
+		if s.failed && !s.shouldWork {
+			return s.client == worst || len(strangers) < minClients
+		}
+		return s.client == worst && othersGet[s.url]
+	})
+}
+
+// lastChange returns the index at which the error rate has most likely changed, or 0 if it is steady. The time
+// before an outage then does not dilute it, and a few successes show that it is over.
+func lastChange(samples []sample) (at int) {
+	logLikelihood := func(failed, n int) (sum float64) {
+		for _, k := range [...]int{failed, n - failed} {
+			if k > 0 {
+				sum += float64(k) * math.Log(float64(k)/float64(n))
+			}
+		}
+		return sum
+	}
+	n, failed := len(samples), make([]int, len(samples)+1) // before each index
+	for i, s := range samples {
+		if failed[i+1] = failed[i]; s.failed {
+			failed[i+1]++
+		}
+	}
+	best := logLikelihood(failed[n], n) + changeEvidence
+	for i := 1; i <= n-minAfterChange; i++ {
+		if split := logLikelihood(failed[i], i) + logLikelihood(failed[n]-failed[i], n-i); split > best {
+			at, best = i, split
+		}
+	}
+	return at
+}
+
+// repeated returns Summary.Repeated.
+func repeated(samples []sample) (most int) {
+	failures, works := map[[2]uint32]int{}, map[uint32]bool{}
+	for _, s := range samples {
+		if s.failed {
+			failures[[2]uint32{s.client, s.url}]++
+		} else if len(failures) > 0 {
+			works[s.url] = true
+		}
+	}
+	for pair, count := range failures {
+		if len(works) > 0 && !works[pair[1]] {
+			most = max(most, count)
+		}
+	}
+	return most
+}

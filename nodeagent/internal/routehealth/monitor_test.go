@@ -1,0 +1,132 @@
+package routehealth
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/observation"
+	"github.com/gitswarm/gitswarm/nodeagent/internal/outcomes"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// node is a Monitor with one route, whose proxy keeps a real sample.
+type node struct {
+	*Monitor
+	recorder                 outcomes.Recorder
+	failed                   chan []swarm.ServiceID
+	root, requests, reported atomic.Int32
+}
+
+var routes = []swarm.Route{{Name: "web", Port: 80, TLS: true}}
+
+func (n *node) Failed() <-chan []swarm.ServiceID { return n.failed }
+
+func (n *node) Outcomes(_ swarm.ServiceID, window time.Duration) ([]outcomes.Summary, error) {
+	summary := n.recorder.Summarize(time.Now().Add(-window))
+	summary.Route = "web"
+	return []outcomes.Summary{summary}, nil
+}
+
+func (n *node) RequestRoot(context.Context, swarm.Route, string, swarm.RoutePort) (swarm.RootResponse, bool) {
+	n.requests.Add(1)
+	return swarm.RootResponse{Route: "web", Status: int(n.root.Load())}, true
+}
+
+func (n *node) deploy(task swarm.TaskID) {
+	n.SetServices([]swarm.AssignedService{{ID: "shop/web", Routes: routes, Backends: []swarm.Backend{{Task: task, Entrance: "10.0.0.2"}}}})
+}
+
+// visit sends one request a second.
+func (n *node) visit(seconds int, url string, status int) {
+	for range seconds {
+		if n.recorder.Add(outcomes.Request{Start: time.Now(), URL: url, Status: status}) {
+			n.failed <- []swarm.ServiceID{"shop/web"}
+		}
+		time.Sleep(time.Second)
+	}
+}
+
+func (n *node) expect(t *testing.T, after time.Duration, failing bool) {
+	t.Helper()
+	time.Sleep(after)
+	synctest.Wait()
+	if got := n.Failing(); len(got) > 0 != failing {
+		t.Fatalf("failing routes: %+v, want any: %t", got, failing)
+	}
+}
+
+func withNode(t *testing.T, test func(*testing.T, *node)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		n := &node{failed: make(chan []swarm.ServiceID)}
+		n.Monitor = New(n, func() { n.reported.Add(1) })
+		n.root.Store(200)
+		n.deploy("a")
+		go func() { _ = n.Run(t.Context()) }()
+		test(t, n)
+	})
+}
+
+func TestOutageIsReportedOnceAndEnds(t *testing.T) {
+	for name, end := range map[string]func(*node){
+		"with successes":   func(n *node) { n.visit(5, "/cart", 200) },
+		"with a new task":  func(n *node) { n.deploy("b") },
+		"without visitors": func(*node) { time.Sleep(expireAfter) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withNode(t, func(t *testing.T, n *node) {
+				n.visit(100, "/cart", 200)
+				start := time.Now()
+				n.visit(10, "/cart", 500)
+				n.expect(t, 0, false)
+				n.visit(600, "/cart", 500)
+				n.expect(t, 0, true)
+				if got := n.Failing()[0]; got.Percent != 100 || !got.Since.Equal(start) || n.reported.Load() != 1 {
+					t.Errorf("got %+v in %d reports, want 100%% since %v in one", got, n.reported.Load(), start)
+				}
+				end(n)
+				n.expect(t, 4*time.Second, false)
+			})
+		})
+	}
+}
+
+func TestFailingRootIsReportedUntilItWorks(t *testing.T) {
+	withNode(t, func(t *testing.T, n *node) {
+		n.root.Store(500)
+		q := &observation.Query{Service: "shop/web", Task: "b", Routes: observation.DigestOf(routes), Timeout: time.Second}
+		if _, err := n.Observe(t.Context(), q); !errors.Is(err, errOutdated) {
+			t.Fatalf("for an unknown task: %v", err)
+		}
+		n.deploy("b")
+		if report, err := n.Observe(t.Context(), q); err != nil || report.Roots[0].Status != 500 {
+			t.Fatalf("got %+v, %v", report, err)
+		}
+		n.expect(t, 20*time.Second, true)
+		n.expect(t, time.Hour, true)
+		n.root.Store(200)
+		n.expect(t, 15*time.Second, false)
+	})
+}
+
+func TestOccasionalErrorsCauseNoReportAndNoRequest(t *testing.T) {
+	withNode(t, func(t *testing.T, n *node) {
+		random := rand.New(rand.NewPCG(1, 2))
+		for range 20000 {
+			status := 200
+			if random.IntN(50) == 0 {
+				status = 500
+			}
+			n.visit(1, "/", status)
+		}
+		n.visit(300, "/broken", 500)
+		if n.reported.Load() != 0 || n.requests.Load() != 0 {
+			t.Errorf("%d reports and %d requests, want none", n.reported.Load(), n.requests.Load())
+		}
+	})
+}

@@ -1,0 +1,146 @@
+package routehealth
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/observation"
+	"github.com/gitswarm/gitswarm/nodeagent/network"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+const (
+	applyTimeout = 2 * time.Second
+	maxRoots     = 8 // per service
+	rootAttempts = 3 // so that an occasional error does not count as a failing root
+)
+
+var errOutdated = errors.New("the node has not applied the service's routes and replicas yet")
+
+// Observe responds to the leader's query.
+func (m *Monitor) Observe(ctx context.Context, q *observation.Query) (*observation.Report, error) {
+	report := new(observation.Report)
+	if m.proxy == nil {
+		return report, nil
+	}
+	report.Visitors, report.Warm = m.count(q.Service, q.Window), m.count(q.Service, q.WarmWindow)
+	if q.Task == "" {
+		return report, nil
+	}
+	service, err := m.awaitService(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	routes := slices.DeleteFunc(slices.Clone(service.Routes), func(r swarm.Route) bool { return !observation.Forwards(r) })
+	routes = routes[:min(len(routes), maxRoots)]
+	report.Roots = m.requestRoots(ctx, service, routes, q.Task, q.Timeout)
+	switch {
+	case ctx.Err() != nil:
+		return nil, ctx.Err()
+	case q.OldTask == "":
+		m.noteRoots(q.Service, report.Roots)
+	case slices.ContainsFunc(report.Roots, swarm.RootResponse.Failed):
+		report.OldRoots = m.requestRoots(ctx, service, routes, q.OldTask, q.Timeout)
+	}
+	return report, nil
+}
+
+func (m *Monitor) count(service swarm.ServiceID, window time.Duration) (sum swarm.ResponseCounts) {
+	if window <= 0 {
+		return sum
+	}
+	summaries, _ := m.proxy.Outcomes(service, window) // a proxy that restarts has lost its samples
+	for _, summary := range summaries {
+		sum = sum.Plus(summary.Counts)
+	}
+	return sum
+}
+
+// awaitService returns the service once the node knows what the leader asks about.
+func (m *Monitor) awaitService(ctx context.Context, q *observation.Query) (*swarm.AssignedService, error) {
+	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
+	defer cancel()
+	for {
+		m.mu.Lock()
+		service, applied := m.service(q.Service), m.applied
+		m.mu.Unlock()
+		if service != nil && observation.DigestOf(service.Routes) == q.Routes {
+			if _, known := backendOf(service, q.Task); known {
+				return service, nil
+			}
+		}
+		select {
+		case <-applied:
+		case <-ctx.Done():
+			return nil, errOutdated
+		}
+	}
+}
+
+// backendOf also finds a replica that takes no requests yet.
+func backendOf(service *swarm.AssignedService, task swarm.TaskID) (swarm.Backend, bool) {
+	for _, b := range slices.Concat(service.Backends, service.Others) {
+		if b.Task == task {
+			return b, true
+		}
+	}
+	return swarm.Backend{}, false
+}
+
+// requestRoots requests the roots of routes from one replica.
+func (m *Monitor) requestRoots(
+	ctx context.Context, service *swarm.AssignedService, routes []swarm.Route, task swarm.TaskID, timeout time.Duration,
+) []swarm.RootResponse {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	backend, _ := backendOf(service, task)
+	roots := make([]swarm.RootResponse, len(routes))
+	var requests sync.WaitGroup
+	for i, route := range routes {
+		requests.Go(func() { roots[i] = m.requestRoot(ctx, service, route, backend) })
+	}
+	requests.Wait()
+	roots = slices.DeleteFunc(roots, func(r swarm.RootResponse) bool { return r.Status == 0 })
+	m.markAtypical(service.ID, roots)
+	return roots
+}
+
+// requestRoot returns the zero value if the route has no root.
+func (m *Monitor) requestRoot(ctx context.Context, service *swarm.AssignedService, route swarm.Route, backend swarm.Backend) (root swarm.RootResponse) {
+	port, numbered := backend.PortOf(route), service.NumberedPorts(backend)
+	address := network.RoutedAddress(backend, slices.Index(numbered[:], port.Port))
+	for attempt := 0; attempt < rootAttempts && address.IsValid(); attempt++ {
+		next, ok := m.proxy.RequestRoot(ctx, route, address.String(), port)
+		if !ok || attempt > 0 && ctx.Err() != nil {
+			break
+		}
+		if root = next; !root.Failed() {
+			break
+		}
+	}
+	return root
+}
+
+// markAtypical applies what the node has seen before. A root that has worked is typical. One that has not is
+// atypical if other URLs have.
+func (m *Monitor) markAtypical(service swarm.ServiceID, roots []swarm.RootResponse) {
+	othersWork := map[string]bool{}
+	if slices.ContainsFunc(roots, swarm.RootResponse.Failed) {
+		summaries, _ := m.proxy.Outcomes(service, 0)
+		for _, summary := range summaries {
+			othersWork[summary.Route] = summary.HasWorked
+		}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for i := range roots {
+		root, id := &roots[i], routeID{service, roots[i].Route}
+		if !root.Failed() {
+			m.rootWorked[id] = true
+		}
+		root.Atypical = !m.rootWorked[id] && (root.Atypical || othersWork[root.Route])
+	}
+}
