@@ -203,6 +203,9 @@ var problemScenarios = map[status.Code]problemScenario{
 	"awaiting-writer":   always(func(c *problemCluster) { c.addTask("db", 1, "w1", swarm.TaskPrepared, time.Minute).Exclusive = true }),
 	"route-closed":      withRoute(swarm.Route{Name: "site", Closed: "why"}),
 	"route-maintenance": withRoute(swarm.Route{Name: "site", Maintenance: swarm.Maintenance{Enabled: true}}),
+	"requests-failing": always(func(c *problemCluster) {
+		c.Nodes[0].Description.FailingRoutes = []swarm.FailingRoute{{Service: "shop/web", Route: "site", Since: c.ago(time.Minute), Percent: 40}}
+	}),
 	"domain-conflict": always(func(c *problemCluster) {
 		c.Hosts = func(swarm.ServiceID, []swarm.Route) error { return errors.New("blog has the domain") }
 	}),

@@ -82,11 +82,11 @@ func hostValidator(view View) func(swarm.ServiceID, []swarm.Route) error {
 }
 
 func (s *Server) listRoutes(context.Context, *none) (*body[[]Route], error) {
-	snap, all := Snapshot{Endpoints: s.View().Endpoints()}, []Route{}
+	snap, all := Snapshot{Endpoints: s.View().Endpoints(), Nodes: s.View().Nodes()}, []Route{}
 	for _, endpoint := range snap.Endpoints {
 		for _, r := range endpoint.Routes {
 			route := Route{Service: string(endpoint.Service), Name: r.Name, Rule: r.Rule.String(), HTTP: r.Plain, HTTPS: r.TLS, Port: r.Port}
-			route.Maintenance, route.ErrorPage, route.Problem = r.Maintenance.Enabled, r.ErrorPage.Page != "", snap.ClosedReason(endpoint.Service, r)
+			route.Maintenance, route.ErrorPage, route.Problem = r.Maintenance.Enabled, r.ErrorPage.Page != "", snap.RouteProblem(endpoint.Service, r)
 			if r.Plain || r.TLS || r.Closed != "" { // the remaining routes only declare a service port to the nodes
 				all = append(all, route)
 			}

@@ -53,16 +53,12 @@ func analysesOf(phase swarm.Phase, analyses []swarm.Analysis) (all []Analysis) {
 }
 
 // evidence summarizes the analyses that did not fail; a failure is part of the rollout's reason.
-// Services without any requests are left out.
-func evidence(phase swarm.Phase, analyses []swarm.Analysis) string {
+// Services whose versions have not shared any requests are left out.
+func evidence(analyses []swarm.Analysis) string {
 	var parts []string
 	for _, a := range analyses {
-		switch t := a.Traffic; {
-		case a.Failed:
-		case t.New.Requests+t.Old.Requests > 0:
+		if t := a.Traffic; !a.Failed && t.New.Requests+t.Old.Requests > 0 {
 			parts = append(parts, a.Service+": "+t.String())
-		case t.Skipped > 0 && phase == swarm.PhaseHealthy:
-			parts = append(parts, a.Service+": error rates not compared: no requests were split between the versions")
 		}
 	}
 	return strings.Join(parts, "; ")
@@ -87,7 +83,7 @@ func (s Snapshot) analysisProgress(r swarm.StackRecord) (parts []string) {
 		}
 		parts = append(parts, text)
 	}
-	if text := evidence(r.Rollout.Phase, r.Rollout.Analyses); text != "" && !s.steady {
+	if text := evidence(r.Rollout.Analyses); text != "" && !s.steady {
 		parts = append(parts, text)
 	}
 	return parts

@@ -151,7 +151,7 @@ func (s Snapshot) RolloutOf(r swarm.StackRecord, content *swarm.Stack) *Rollout 
 		Began: rollout.Began, Over: optionalTime(rollout.Over),
 		Deadline: optionalTime(deadline(r, content, s.Tasks[r.Name])),
 		Why:      rollout.Why, FailedBy: rollout.FailedBy,
-		Analyses: analysesOf(rollout.Phase, rollout.Analyses), Evidence: evidence(rollout.Phase, rollout.Analyses),
+		Analyses: analysesOf(rollout.Phase, rollout.Analyses), Evidence: evidence(rollout.Analyses),
 		PreStart: s.preStartResults(rollout.PreStart, false),
 	}
 }
@@ -169,7 +169,7 @@ func (s Snapshot) History(r swarm.StackRecord) []Rollout {
 			ID: ended.ID, Phase: string(ended.Phase), Revision: string(ended.To.Revision), Built: s.builtFor(r, ended),
 			Author: ended.To.Author, Subject: ended.To.Subject, Operator: ended.Operator,
 			Began: ended.Began, Over: optionalTime(ended.Over), Why: ended.Why,
-			Analyses: analysesOf(ended.Phase, ended.Analyses), Evidence: evidence(ended.Phase, ended.Analyses),
+			Analyses: analysesOf(ended.Phase, ended.Analyses), Evidence: evidence(ended.Analyses),
 			PreStart: s.preStartResults(ended.PreStart, true),
 		})
 	}

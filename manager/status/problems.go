@@ -81,6 +81,7 @@ func (s Snapshot) problems(stacks []Stack) []Problem {
 		s.stackProblems(stacks),
 		s.redundancyProblems(),
 		s.closedRouteProblems(),
+		s.failingRequestProblems(),
 		s.maintenanceProblems(),
 		s.rereadProblems(),
 		s.skippedFileProblems(),

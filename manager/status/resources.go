@@ -14,7 +14,7 @@ type Resource struct {
 	ID      string   `json:"id" doc:"unique within the stack"`
 	Kind    string   `json:"kind" enum:"route,port,service,volume"`
 	Name    string   `json:"name"`
-	Runtime Runtime  `json:"runtime" doc:"a route or port has that of its service, unless it rejects requests"`
+	Runtime Runtime  `json:"runtime" doc:"a route or port has that of its service, unless it rejects or fails requests"`
 	Detail  string   `json:"detail,omitempty"`
 	URL     string   `json:"url,omitempty" doc:"of a route"`
 	Uses    []string `json:"uses,omitempty" doc:"IDs of the resources that it forwards to, depends on or mounts"`
@@ -68,6 +68,12 @@ func (s Snapshot) routeResource(id swarm.ServiceID, route swarm.Route, service R
 	alone := swarm.Stack{Services: []swarm.Service{{Routes: []swarm.Route{route}}}}
 	if urls := alone.URLs(); len(urls) > 0 {
 		resource.URL = urls[0]
+	}
+	if f, found := s.failingRequests(id, route.Name); found {
+		resource.Runtime, resource.Detail = RuntimeDegraded, s.describeFailing(f)
+		if f.Root.Failed() || f.Percent >= 50 {
+			resource.Runtime = RuntimeDown
+		}
 	}
 	if reason := s.ClosedReason(id, route); reason != "" {
 		resource.Runtime, resource.Detail = RuntimeDown, reason

@@ -98,7 +98,7 @@ func (s Snapshot) count(r swarm.StackRecord, service swarm.Service, tasks []swar
 		sum.waits = append(sum.waits, s.leaving(line, graceOf(service))...)
 	}
 	slices.Sort(sum.waits)
-	if why, final := s.unreachable(wanted.id, service); why != "" && sum.healthy > 0 {
+	if why, final := s.unreachable(r, service); why != "" && sum.healthy > 0 {
 		sum.unreachable, sum.final = why, sum.final || final && len(sum.waits) == 0
 		sum.waits = append(sum.waits, why)
 	}

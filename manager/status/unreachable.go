@@ -9,7 +9,8 @@ import (
 
 // unreachable explains why some clients cannot reach a service even if its tasks are healthy, or
 // returns "". The second result is true if only a new commit can fix the problem.
-func (s Snapshot) unreachable(id swarm.ServiceID, service swarm.Service) (cause string, final bool) {
+func (s Snapshot) unreachable(r swarm.StackRecord, service swarm.Service) (cause string, final bool) {
+	id := swarm.NewServiceID(r.Name, service.Name)
 	for _, route := range service.Routes {
 		if reason := s.ClosedReason(id, route); reason != "" {
 			return closedRoutes(id, []string{route.Name}, reason).Text, route.Closed != ""
@@ -21,7 +22,7 @@ func (s Snapshot) unreachable(id swarm.ServiceID, service swarm.Service) (cause 
 			return fmt.Sprintf("node %s does not serve %s: %s", s.Hostname(node.ID), id.Name(), node.Description.Unserved.Reason), false
 		}
 	}
-	return "", false
+	return s.failsRequests(r, service)
 }
 
 // unservedProblem reports the services for which a node failed to configure networking.

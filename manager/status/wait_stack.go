@@ -189,7 +189,8 @@ func (w wait) judgeRollout(r swarm.StackRecord) (Outcome, bool) {
 		return w.judgeServices(r)
 	case swarm.PhaseProgressing:
 		// The first `up` does not wait for the monitor period: there is nothing to roll back to.
-		if w.goal.Accepted && r.Applied.Local() && r.Healthy.Content == "" {
+		served := !slices.ContainsFunc(rollout.Verifications, func(v swarm.Verification) bool { return !v.Served })
+		if w.goal.Accepted && r.Applied.Local() && r.Healthy.Content == "" && served {
 			if outcome, ok := w.judgeServices(r); ok && outcome.Code == CodeHealthy {
 				return outcome, true
 			}

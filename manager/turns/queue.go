@@ -129,13 +129,18 @@ func (t *Queue) stacks(view *store.View, changes store.Touched, now time.Time) [
 	return t.waiting.order(names)
 }
 
-// addUnserved adds the stacks whose load balancers or routes a changed node fails to update,
-// according to its current or previous report. The health of these stacks can change even if they
-// have no task on that node.
+// addUnserved adds the stacks whose load balancers or routes a changed node fails to update, or whose
+// requests fail there, according to its current or previous report. The health of these stacks can change even
+// if they have no task on that node.
 func (t *Queue) addUnserved(names stackSet, view *store.View, changes store.Touched) {
 	for _, id := range changes.Written {
 		node, _ := view.Node(id)
-		for _, service := range slices.Concat(t.nodes[id].Description.Unserved.Services, node.Description.Unserved.Services) {
+		before, now := t.nodes[id].Description, node.Description
+		services := slices.Concat(before.Unserved.Services, now.Unserved.Services)
+		for _, failing := range slices.Concat(before.FailingRoutes, now.FailingRoutes) {
+			services = append(services, failing.Service)
+		}
+		for _, service := range services {
 			if _, found := view.Stack(service.Stack()); found {
 				names[service.Stack()] = true
 			}
