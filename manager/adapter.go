@@ -28,12 +28,13 @@ type agents struct {
 	builds  builds.Agents
 	images  clusterimages.Agents
 	traffic traffic.Nodes
+	routes  traffic.Responder
 	usage   measurer
 }
 
 func adaptAgents(nodes Agents) (a agents) {
 	if d, ok := nodes.(*dispatcher.Dispatcher); ok {
-		return agents{d, d, d, d, d, d, d} // without keys, so that the compiler checks every field
+		return agents{d, d, d, d, d, d, d, d} // without keys, so that the compiler checks every field
 	}
 	a.volumes, _ = nodes.(volumeops.VolumeAgents)
 	a.sync, _ = nodes.(volumes.Syncer)
@@ -41,6 +42,7 @@ func adaptAgents(nodes Agents) (a agents) {
 	a.builds, _ = nodes.(builds.Agents)
 	a.images, _ = nodes.(clusterimages.Agents)
 	a.traffic, _ = nodes.(traffic.Nodes)
+	a.routes, _ = nodes.(traffic.Responder)
 	a.usage, _ = nodes.(measurer)
 	return a
 }

@@ -153,6 +153,7 @@ func (a *advancer) advance(ctx context.Context, view *store.View, name swarm.Sta
 	now := a.store.Now()
 	stack, found, err := a.viewStack(ctx, view, name)
 	if err != nil || !found {
+		a.responses.Watch(ctx, name, nil)
 		return time.Time{}, err
 	}
 	stack = withJoint(a.withoutRetiredWriters(ctx, view, stack))
@@ -162,6 +163,9 @@ func (a *advancer) advance(ctx context.Context, view *store.View, name swarm.Sta
 	stack.Traffic, stack.Unreachable = a.traffic.Totals(name)         // how its new replicas answer requests
 	a.trackSharing(&stack)                                            // replicas that may separate when a node returns
 	stack.OlderManagers = !a.store.Speaks(swarm.IngressLevel)
+	if a.store.Speaks(swarm.ChangeLevel) {
+		stack.Responses = a.responses.Results(name) // how its routes respond
+	}
 	if err := a.addObstacles(ctx, view, &stack); err != nil {
 		return time.Time{}, fmt.Errorf("advance %s: %w", name, err)
 	}
@@ -176,6 +180,14 @@ func (a *advancer) advance(ctx context.Context, view *store.View, name swarm.Sta
 	decision, seeded, err := a.decide(ctx, view, stack, now) // reconciler.Advance
 	if err != nil {
 		return time.Time{}, fmt.Errorf("advance %s: %w", name, err)
+	}
+	defer func() {
+		if err == nil { // nodes are asked about the routes that the decision has stored
+			a.responses.Watch(ctx, name, decision.Watch)
+		}
+	}()
+	if len(decision.Watch) > 0 && decision.Watch[0].Baseline { // the routes must not change yet
+		return decision.AskAt, nil
 	}
 	decide, err := a.assignResources(ctx, view, stack, decision) // networks, addresses, ports, nodes
 	if err != nil {

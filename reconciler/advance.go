@@ -206,6 +206,12 @@ func (s *changes) happened(kind string, st *replica, text string) {
 func (s *step) result() swarm.Decision {
 	d := s.decision
 	d.Stack, d.Version, d.AskAt = s.view.Record.Name, s.view.Record.Version, s.askAt
+	switch {
+	case len(d.Watch) > 0 && d.Watch[0].Baseline:
+		return swarm.Decision{Stack: d.Stack, Version: d.Version, AskAt: d.AskAt, Watch: d.Watch}
+	case s.rollout.Phase.Ended():
+		d.Watch = nil
+	}
 	if !reflect.DeepEqual(s.rollout, cloneRollout(s.view.Record.Rollout)) {
 		d.Rollout = &s.rollout
 	}

@@ -42,12 +42,7 @@ func (s *step) startAnalyses() {
 	if r.Analyses != nil || s.view.OlderManagers || !r.Touched.IsZero() && r.ID == record.Rollout.ID {
 		return
 	}
-	var previous swarm.Ended
-	if s.decision.Ended != nil {
-		previous = *s.decision.Ended
-	} else if len(record.History) > 0 {
-		previous = record.History[0]
-	}
+	previous := s.previousRollout()
 	if s.isManualRollback(previous) {
 		return
 	}
@@ -65,6 +60,17 @@ func (s *step) startAnalyses() {
 		}
 		r.Analyses = append(r.Analyses, a)
 	}
+}
+
+// previousRollout returns the last rollout that has ended, or the zero value.
+func (s *step) previousRollout() swarm.Ended {
+	switch {
+	case s.decision.Ended != nil:
+		return *s.decision.Ended
+	case len(s.view.Record.History) > 0:
+		return s.view.Record.History[0]
+	}
+	return swarm.Ended{}
 }
 
 // isManualRollback reports whether the rollout returns to an earlier revision because an operator

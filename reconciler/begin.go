@@ -30,7 +30,7 @@ func (s *step) begin() {
 	s.rollout = swarm.Rollout{
 		ID: old.ID + 1, From: s.view.Record.Healthy, To: to,
 		Phase: swarm.PhaseProgressing, Began: s.now, Opened: old.Opened, Operator: reason,
-		Restarts: maps.Clone(s.view.Record.Generation), Completed: old.Completed,
+		Restarts: maps.Clone(s.view.Record.Generation), Completed: old.Completed, Verifications: inheritVerifications(old),
 	}
 	s.noteHandover()
 	s.load()
@@ -87,7 +87,7 @@ func (s *judgement) due() (swarm.Rendered, bool) {
 		return accepted, !refused && s.waited() // `retry` lifted the quarantine
 	case swarm.PhaseFailed, swarm.PhaseRolledBack:
 		if s.recovering() {
-			return accepted, !refused && (s.restartAsked() || s.recovered())
+			return accepted, !refused && (s.restartAsked() || s.recovered() && !s.stillFails())
 		}
 		if !refused {
 			return accepted, s.waited() // likewise
@@ -106,7 +106,7 @@ func (s *situation) quarantined(content swarm.Digest) bool {
 // waited reports whether the environment was given time to change.
 func (s *judgement) waited() bool {
 	s.ask(s.rollout.Again)
-	return !s.now.Before(s.rollout.Again)
+	return s.rollout.Again.IsZero() || !s.now.Before(s.rollout.Again) && !s.stillFails()
 }
 
 // restartAsked reports whether an operator asked for a restart since the rollout

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/observation"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -48,9 +49,10 @@ type cluster struct {
 
 	lockHolders map[string]swarm.TaskID
 
-	traffic  map[string]swarm.TrafficReport
-	silent   map[swarm.NodeID]bool
-	upgraded bool // rollback on errors is not the default
+	traffic   map[string]swarm.TrafficReport
+	responses map[string]observation.Result
+	silent    map[swarm.NodeID]bool
+	upgraded  bool // rollback on errors is not the default
 }
 
 type since struct{ created, started, stopping time.Time }
@@ -105,6 +107,7 @@ func (c *cluster) view() View {
 		Obstacles: c.obstacles, Lent: c.lent, Chance: uint64(c.steps), Load: maps.Clone(c.others), History: c.history,
 		Crowded: c.crowded(), Specs: c.specs, Recovery: c.recovery, LockHolders: c.lockHolders,
 		Traffic: c.traffic, Unreachable: c.silent, Settings: swarm.ClusterSettings{RollbackOnErrors: !c.upgraded},
+		Responses: c.responses,
 	}
 	if c.record.Removing {
 		view.Accepted = nil

@@ -14,6 +14,8 @@ type failure struct {
 	at          time.Time
 	why         string
 	environment bool // nothing but the environment is to blame
+
+	suspects []*service // roll back too, whatever their groups
 }
 
 // isNew reports whether the rollout brought the task, or took it over from the
@@ -228,7 +230,7 @@ func (s *step) judgeService(sv *service) *failure {
 		policy.MaxFailureRatio = 0
 	}
 	if first == nil || float64(count)/float64(max(1, s.rollout.Dirty[sv.name])) <= policy.MaxFailureRatio {
-		return cmp.Or(s.failedAnalysis(sv), s.waitedInVain(sv))
+		return cmp.Or(s.failedAnalysis(sv), s.failedVerification(sv), s.waitedInVain(sv))
 	}
 	first.environment = environment
 	return first

@@ -26,6 +26,8 @@ type situation struct {
 
 	quorums []*quorumGroup // by name
 
+	unverified []pendingVerification // by service; see verify
+
 	leavesWorkTree bool // see mayRunWorkTree
 
 	spreadOnly bool // a rebalance moves no replica only to even out the load; see Moves
@@ -104,6 +106,7 @@ func cloneRollout(r swarm.Rollout) swarm.Rollout {
 	r.Failed, r.Dirty, r.Jobs = maps.Clone(r.Failed), maps.Clone(r.Dirty), maps.Clone(r.Jobs)
 	r.Groups, r.Analyses = slices.Clone(r.Groups), slices.Clone(r.Analyses)
 	r.PreStart, r.Completed = slices.Clone(r.PreStart), slices.Clone(r.Completed)
+	r.Verifications = slices.Clone(r.Verifications)
 	return r
 }
 

@@ -112,6 +112,8 @@ func set(t *testing.T, service *swarm.Service, key, value string) error {
 		service.Reversible = value == "true"
 	case "route":
 		service.Routes = []swarm.Route{{Name: service.Name}}
+	case "port":
+		service.Routes = []swarm.Route{{Name: service.Name, Port: uint16(atoi(t, value)), TLS: true}}
 	case "checked":
 		service.Task.Health = healthcheck
 	case "rollback_on_errors":

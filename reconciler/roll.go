@@ -13,6 +13,13 @@ import (
 func (s *step) progress() {
 	s.startAnalyses()
 	s.analyze()
+	postponed := s.view.Handovers.Postpones && s.rollout.Touched.IsZero()
+	if !postponed && !s.isObstructed() {
+		if !s.startVerifications() {
+			return
+		}
+		s.verify()
+	}
 	if f := s.judge(); f != nil {
 		s.fail(f)
 		return
@@ -26,7 +33,6 @@ func (s *step) progress() {
 		s.rollout.Withdrawn = s.abort(s.view.Handovers.Why) && !needsRetry
 		return
 	}
-	postponed := s.view.Handovers.Postpones && s.rollout.Touched.IsZero()
 	s.rollout.Handover.Ready = postponed // despite obstacles, which the receiver may have to clear
 	if s.isObstructed() {
 		s.wait(strings.Join(s.view.Obstacles, "; "))
@@ -84,7 +90,7 @@ func (s *step) show(waits string) {
 		return
 	}
 	s.rollout.Phase = swarm.PhaseProgressing
-	s.rollout.Why = cmp.Or(refused, s.stepStatus(), s.stopsFirstForRoom(), s.restarting(), waits)
+	s.rollout.Why = cmp.Or(refused, s.stepStatus(), s.stopsFirstForRoom(), s.restarting(), s.verificationWait(), waits)
 }
 
 // beganAny reports whether the rollout has brought any replica a task.

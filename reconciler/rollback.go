@@ -98,6 +98,9 @@ func (s *step) startRollback(f *failure) {
 	for _, name := range r.Groups {
 		turned[name] = true
 	}
+	for _, sv := range f.suspects {
+		turned[group(sv)] = true
+	}
 	s.involve(turned)
 	if job := s.hardToUndo(turned); job != "" {
 		r.Why += "; not rolled back: " + job + " has completed and is not marked x-gitswarm.reversible"
@@ -145,6 +148,7 @@ func (s *comparison) involve(turned map[string]bool) {
 // services that the revision added last. Groups that do not go back go on.
 func (s *step) rollBack() {
 	s.analyze()
+	s.verify()
 	if f := s.judge(); f != nil {
 		s.fail(f)
 		return
@@ -159,6 +163,7 @@ func (s *step) rollBack() {
 
 // wentBack ends the rollback: the stack has converged on what was healthy.
 func (s *step) wentBack() {
+	s.blameEnvironment()
 	if !s.finish(swarm.PhaseRolledBack) {
 		return
 	}

@@ -58,7 +58,7 @@ func (s *judgement) proven(sv *service, t *task) (bool, time.Time) {
 		until = until.Add(sv.policy().Monitor)
 	}
 	s.ask(until)
-	held := a != nil && (a.Weight > 0 || s.inconclusive(sv, a, until))
+	held := s.awaitsResponses(sv) || a != nil && (a.Weight > 0 || s.inconclusive(sv, a, until))
 	return !held && !s.now.Before(until), until
 }
 
@@ -66,6 +66,10 @@ func (s *judgement) proven(sv *service, t *task) (bool, time.Time) {
 // room beside it, and reports whether that is over.
 func (s *step) cleared() bool {
 	if s.settled() {
+		if len(s.unverified) > 0 {
+			s.touch() // at least its routes are in effect
+			return false
+		}
 		return s.sweep()
 	}
 	if s.waitsForRemovals() {

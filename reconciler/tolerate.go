@@ -1,6 +1,7 @@
 package reconciler
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -77,7 +78,7 @@ func (s *judgement) passedMonitor(sv *service, t *task) bool {
 func (s *judgement) toleratedSummary() string {
 	var replicas []string
 	for _, sv := range s.services {
-		if f := s.failedAnalysis(sv); f != nil {
+		if f := cmp.Or(s.failedAnalysis(sv), s.failedVerification(sv)); f != nil {
 			replicas = append(replicas, f.why)
 		}
 		for _, st := range sv.replicas {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/observation"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -71,6 +72,9 @@ type View struct {
 	Traffic       map[string]swarm.TrafficReport // latest request counts of the rollout's analyses, by service
 	Unreachable   map[swarm.NodeID]bool          // nodes that did not respond to the query for Traffic
 	OlderManagers bool                           // a manager cannot store analyses yet
+
+	// Responses has the results of the previous Decision.Watch, by service. If it is nil, nothing is verified.
+	Responses map[string]observation.Result
 }
 
 const (

@@ -35,7 +35,7 @@ func (*Client) RequestRoot(ctx context.Context, route swarm.Route, address strin
 	}
 	root := swarm.RootResponse{Route: route.Name, URL: shorten.Prefix(target.Host+target.EscapedPath(), maxLoggedField)}
 	root.Atypical = port.Scheme == swarm.SchemeH2C || !slices.Contains(route.Rule.Hosts(), target.Host) ||
-		slices.ContainsFunc(route.Steps, func(step swarm.RouteStep) bool { return step.Ask != nil || step.Auth != nil })
+		slices.ContainsFunc(route.Steps, passesIdentity)
 	for redirects := 0; x != nil && redirects <= maxRootRedirects; redirects++ {
 		status, location, err := sendRootRequest(ctx, x, address, port.Scheme, cmp.Or(route.ServerName, x.hostName))
 		if err != nil {
@@ -51,6 +51,11 @@ func (*Client) RequestRoot(ctx context.Context, route swarm.Route, address strin
 		target, x = next, forwardedRequest(route, next)
 	}
 	return root, true
+}
+
+// passesIdentity reports whether a step tells the application who has logged in.
+func passesIdentity(step swarm.RouteStep) bool {
+	return step.Ask != nil || step.Auth != nil && (step.Auth.Header != "" || !step.Auth.Remove)
 }
 
 // rootOf returns the first URL that can be built from the route's rule and that the route forwards.

@@ -12,7 +12,7 @@ var guaranteeTests = map[string][]string{
 	"Pre-flight checks":                           {"WhatTheEnvironmentLacksIsWaitedForAndTouchesNothing", "AMissingSecretAndATakenPortAreWaitedFor"},
 	"One replica at a time":                       {"AnImageThatDiesAfterTwoSecondsCostsOneReplicaOfTen", "StartFirstNeverHasFewerHealthyThanReplicas", "TwoContainersNeverWriteOneVolume"},
 	"Whole-stack rollback":                        {"AStackGoesBackAsAWhole", "SecretRotationReplacesTasksAndRollsBack"},
-	"Success means healthy":                       {"BadContentIsRolledBackAndQuarantined", "RacingReleasesExitWithTheResultOfTheirRollout"},
+	"Success means healthy":                       {"BadContentIsRolledBackAndQuarantined", "RacingReleasesExitWithTheResultOfTheirRollout", "BrokenSiteWithoutVisitorsIsRolledBack"},
 	"No needless restarts":                        {"WhatDoesNotChangeTheContainerRestartsNothing"},
 	"No accidental deletion":                      {"ATroubledRepositoryRemovesNothing", "TheDeletionGuardAsksAndApproveLetsGo"},
 	"Containers outlive the daemon":               {"ContainersLiveThroughTheDaemonsDeathAndAreAdopted", "WriterWithFailoverStopsWithoutItsDaemonAndReturnsWithIt"},

@@ -64,7 +64,7 @@ func addSettingFlags(f *pflag.FlagSet) {
 	f.Uint64("snapshot-interval", 0, "number of Raft log entries between snapshots")
 	f.Duration("heartbeat", 0, "node heartbeat interval (minimum 100ms); a node that misses three heartbeats is marked down")
 	f.Uint16("wireguard-port", 0, "first of two consecutive UDP ports for encrypted (WireGuard) networks; their traffic pauses while nodes switch ports")
-	f.Bool("rollback-on-errors", false, "roll back releases that fail significantly more HTTP requests than the previous one; enabled in new clusters")
+	f.Bool("rollback-on-errors", false, "roll back releases that turn working HTTP responses into server errors; enabled in new clusters")
 	f.Bool("traefik-labels", false, "create HTTP routes from Traefik labels on services; rejected if other Traefik behavior, such as authentication, would be lost")
 	f.Bool("force", false, "with --traefik-labels: enable the labels even if other Traefik behavior is lost")
 	f.String("acme-email", "", "account email for Let's Encrypt or another ACME CA; enables automatic TLS certificates for domains")

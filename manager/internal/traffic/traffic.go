@@ -1,6 +1,6 @@
-// Package traffic collects the request counts of rollouts from the nodes' proxies. It keeps them
-// only in memory: proxies report totals, so a new leader recovers them with one query. It does not
-// judge the counts; the reconciler does.
+// Package traffic collects what the nodes' proxies see of rollouts: request counts by version, and how routes
+// respond. It keeps them only in memory, because a new leader can ask the nodes again. It does not judge them;
+// the reconciler does.
 package traffic
 
 import (

@@ -1,0 +1,52 @@
+package dispatcher
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/gitswarm/gitswarm/internal/observation"
+	"github.com/gitswarm/gitswarm/internal/wire"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// Observe returns how the routes of a service respond. All nodes that serve routes count their visitors' requests,
+// and one of them requests the roots. At first that is the replica's own node, which no network fault can
+// mislead; each further attempt takes the next one.
+func (s *streams) Observe(ctx context.Context, q observation.Query, attempt int) (sum observation.Report, _ error) {
+	view := s.store.View()
+	nodes := slices.DeleteFunc(slices.Clone(view.Nodes()), func(n swarm.Node) bool {
+		return !observation.CanObserve(n) || !servesRoutes(view, n)
+	})
+	endpoint, _ := view.Endpoint(q.Service)
+	if len(nodes) == 0 || len(endpoint.Routes) == 0 {
+		return sum, nil
+	}
+	task, _ := view.Task(q.Task)
+	own := slices.IndexFunc(nodes, func(n swarm.Node) bool { return n.ID == task.Node })
+	requester := nodes[(max(own, 0)+attempt)%len(nodes)].ID
+	q.Routes = observation.DigestOf(endpoint.Routes)
+
+	ask := func(node swarm.NodeID) (*observation.Report, error) {
+		query, timeout := q, 2*q.Timeout+trafficTimeout
+		if node != requester {
+			query.Task, timeout = "", trafficTimeout
+		}
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		return callNode(ctx, s, node, wire.ObserveRPC, &query)
+	}
+	for _, r := range queryNodes(nodes, func(swarm.Node) bool { return true }, ask) {
+		if r.err == nil {
+			sum.Visitors, sum.Warm = sum.Visitors.Plus(r.value.Visitors), sum.Warm.Plus(r.value.Warm)
+		}
+		if r.node != requester {
+			continue
+		}
+		if r.err != nil {
+			return sum, fmt.Errorf("observe %s: %w", q.Service, r.err)
+		}
+		sum.Roots, sum.OldRoots = r.value.Roots, r.value.OldRoots
+	}
+	return sum, nil
+}

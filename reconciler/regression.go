@@ -1,0 +1,161 @@
+package reconciler
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/observation"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// How long errors may be a warm-up; see warmUp.
+const (
+	routeWarmUp       = 5 * time.Second
+	defaultWarmUp     = 30 * time.Second
+	unavailableWarmUp = 2 * time.Minute
+)
+
+const (
+	minFailing      = 3 * time.Second  // errors must last this long, even after the warm-up
+	evidenceTimeout = 30 * time.Second // after the warm-up; then too few failed requests are no longer waited for
+
+	// A service that had expectedRequests before the rollout gets up to visitorWait to receive as many again.
+	expectedRequests = 10
+	visitorWait      = 5 * time.Second
+
+	suspiciousIncrease = 0.08 // of the error rate
+	minFailed          = 4
+	minBaselineRate    = 0.03
+)
+
+// regression is what is wrong with a service's responses.
+type regression struct {
+	text     string // empty if the rollout may go on; it has no counts, because it is stored whenever it changes
+	evidence string // empty until the errors are certain and have outlasted the warm-up
+	warmUp   time.Duration
+}
+
+// compareResponses judges an observation. While old replicas serve too, they are the measure for the roots, and
+// the analysis judges the visitors' requests.
+func (s *step) compareResponses(sv *service, before swarm.Responses, now observation.Result, mixed bool) regression {
+	age, measure, then := now.At.Sub(now.Began), before.Roots, "before the change"
+	if mixed {
+		measure, then = now.OldRoots, "on the old version"
+	}
+	answerable := mixed || s.isRelease() && s.mayRollBack()
+	found := regression{warmUp: s.warmUp(sv, 2*now.Visitors.Unavailable > now.Visitors.Failed)}
+	for _, root := range now.Roots {
+		earlier, worked := workingRoot(measure, root)
+		var evidence string
+		switch {
+		case !root.Failed():
+			continue
+		case worked && answerable:
+			evidence = fmt.Sprintf("%s, against %d %s", root, earlier.Status, then)
+		case root.Atypical || mixed || sv.back:
+			continue
+		case s.view.Healthy == nil:
+			evidence = root.String() + "; if that is intended, set x-gitswarm.rollback_on_errors: false"
+		default: // a rollback would not help, but the stack must not look healthy before a node reports it
+			if age < defaultWarmUp && !s.reportedFailing(sv.name) {
+				found.text = root.String()
+			}
+			continue
+		}
+		if found.text = root.String(); age >= s.warmUp(sv, root.Unavailable()) {
+			found.evidence = evidence
+			return found
+		}
+	}
+	if mixed || !answerable || s.view.Healthy == nil || !suspicious(before.Visitors, now.Visitors) {
+		return found
+	}
+	if now.Warm.Failed >= 2 && suspicious(before.Visitors, now.Warm) && significantIncrease(before.Visitors, now.Visitors) && age >= found.warmUp {
+		found.evidence = fmt.Sprintf("%d of %d requests failed, against %d of %d before the change",
+			now.Visitors.Failed, now.Visitors.Requests, before.Visitors.Failed, before.Visitors.Requests)
+	}
+	if found.text == "" && (found.evidence != "" || age < found.warmUp+evidenceTimeout) {
+		found.text = "more of them fail than before"
+	}
+	return found
+}
+
+// workingRoot returns the response among roots that corresponds to root, if it is not an error.
+func workingRoot(roots []swarm.RootResponse, root swarm.RootResponse) (swarm.RootResponse, bool) {
+	for _, other := range roots {
+		if (other.Route == root.Route || other.URL == root.URL) && !other.Failed() {
+			return other, true
+		}
+	}
+	return swarm.RootResponse{}, false
+}
+
+// mayRollBack reports whether the services that the rollout has stopped for good could return with their data.
+func (s *situation) mayRollBack() bool {
+	return !slices.ContainsFunc(s.services, func(sv *service) bool {
+		if sv.want != nil || sv.from == nil || slices.ContainsFunc(sv.all(), func(st *replica) bool { return st.any((*task).holding) }) {
+			return false
+		}
+		_, anonymous := sv.from.AnonymousData()
+		return anonymous || len(s.view.Record.Joint.Commits) > 0 // another stack may have taken it over
+	})
+}
+
+// warmUp returns for how long a service may respond with errors. An application that is unavailable may still be
+// starting, and a new image may be migrating data, which a rollback must not interrupt.
+func (s *situation) warmUp(sv *service, unavailable bool) time.Duration {
+	newImage := func(other *service) bool {
+		return other.changed() && !other.back && !other.ends && (other.from == nil || other.from.Task.Manifest != other.to.Task.Manifest)
+	}
+	allowed := defaultWarmUp
+	switch starting := unavailable && !changesPort(sv); {
+	case !slices.ContainsFunc(s.services, func(other *service) bool { return other.changed() || other.to == nil }):
+		return routeWarmUp
+	case unavailable && slices.ContainsFunc(s.services, newImage):
+		return deadline(sv)
+	case starting:
+		allowed = unavailableWarmUp
+	case s.view.Healthy == nil:
+		allowed = startupWindow
+	}
+	return min(max(allowed, sv.policy().Monitor), deadline(sv))
+}
+
+// changesPort reports whether the rollout sends requests to a port that no route has used before.
+func changesPort(sv *service) bool {
+	return sv.from != nil && !sv.back && slices.ContainsFunc(sv.want.Routes, func(route swarm.Route) bool {
+		return !slices.ContainsFunc(sv.from.Routes, func(old swarm.Route) bool { return old.Port == route.Port })
+	})
+}
+
+// expectsVisitors reports whether it is worth waiting for requests to URLs other than the root.
+func expectsVisitors(sv *service, before swarm.Responses, now observation.Result) bool {
+	wait := min(visitorWait, sv.policy().Monitor) - analysisInterval // so that it ends within the monitor period
+	return before.Visitors.Requests >= expectedRequests && now.Visitors.Requests < expectedRequests && now.At.Sub(now.Began) < wait
+}
+
+func errorRate(c swarm.ResponseCounts) float64 {
+	return float64(c.Failed) / float64(max(1, c.Requests))
+}
+
+func suspicious(before, after swarm.ResponseCounts) bool {
+	return errorRate(after)-errorRate(before) >= suspiciousIncrease
+}
+
+// significantIncrease reports whether a pessimistic estimate of the earlier error rate cannot explain the
+// failures. It uses the Chernoff bound of the binomial distribution.
+func significantIncrease(before, after swarm.ResponseCounts) bool {
+	failed := float64(before.Failed)
+	earlier := max(minBaselineRate, (failed+2*math.Sqrt(failed)+1)/float64(before.Requests+4))
+	rate := errorRate(after)
+	if after.Failed < minFailed || rate <= earlier {
+		return false
+	}
+	divergence := rate * math.Log(rate/earlier)
+	if rate < 1 {
+		divergence += (1 - rate) * math.Log((1-rate)/(1-earlier))
+	}
+	return math.Exp(-float64(after.Requests)*divergence) <= significance
+}

@@ -1,0 +1,305 @@
+package reconciler
+
+import (
+	"fmt"
+	"hash/fnv"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/observation"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// A verification compares what a service's routes respond with what they responded before the rollout. Every
+// service with routes has one, because a change to its database or backend can break it too. This file decides
+// what is observed and what the rollout does about it; regression.go judges the observations.
+
+const (
+	minResultPoll = 10 * time.Millisecond
+	resultPoll    = 500 * time.Millisecond
+
+	// comparedRequests are enough for an analysis to make the verification of the same change unnecessary.
+	comparedRequests = 20
+)
+
+// inheritVerifications returns the baselines for the rollout that follows r. If r has left the stack half
+// changed, what it responds now is no measure.
+func inheritVerifications(r swarm.Rollout) (inherited []swarm.Verification) {
+	if r.Phase == swarm.PhaseHealthy || r.Phase == swarm.PhaseRolledBack {
+		return nil
+	}
+	for _, v := range r.Verifications {
+		inherited = append(inherited, swarm.Verification{Service: v.Service, Before: v.Before})
+	}
+	return inherited
+}
+
+// affectsResponses reports whether the rollout changes the service in a way that visitors may notice.
+func affectsResponses(sv *service) bool {
+	if sv.from == nil || sv.to == nil {
+		return sv.from != sv.to
+	}
+	return sv.changed() || changesRoutes(sv) || !reflect.DeepEqual(sv.from.Callers, sv.to.Callers)
+}
+
+func changesRoutes(sv *service) bool {
+	return sv.from == nil || len(sv.to.Routes) > 0 && observation.DigestOf(sv.from.Routes) != observation.DigestOf(sv.to.Routes)
+}
+
+func (s *situation) needsVerification(sv *service) bool {
+	return sv.to != nil && !sv.ends && len(sv.replicas) > 0 && s.rollsBackOnErrors(sv.to) &&
+		slices.ContainsFunc(s.view.Settings.Routes(sv.to.Routes), observation.Forwards)
+}
+
+// startVerifications records the baselines of a rollout that has not changed anything yet. It reports whether it
+// has all of them.
+func (s *step) startVerifications() bool {
+	r, record := &s.rollout, s.view.Record
+	underway := !r.Touched.IsZero() && r.ID == record.Rollout.ID
+	if underway || s.view.Responses == nil || s.view.Recovery.Active {
+		return true
+	}
+	if !slices.ContainsFunc(s.services, affectsResponses) && r.From.Content != r.To.Content {
+		r.Verifications = nil
+		return true
+	}
+	var all []swarm.Verification
+	var baselines []swarm.ResponseWatch
+	complete := true
+	for _, sv := range s.services {
+		if !s.needsVerification(sv) {
+			continue
+		}
+		v := swarm.Verification{Service: sv.name}
+		if known := s.verification(sv); known != nil {
+			v = *known
+		} else if t := s.baselineTask(sv); t != nil && s.isRelease() {
+			watch := swarm.ResponseWatch{Service: t.Service.Name(), Key: r.ID, Baseline: true, Task: t.ID}
+			result, ok := s.observed(watch)
+			v.Before, complete = swarm.Responses{Visitors: result.Visitors, Roots: result.Roots}, complete && ok
+			if !slices.Contains(baselines, watch) {
+				baselines = append(baselines, watch)
+			}
+		}
+		all = append(all, v)
+	}
+	if r.Verifications = all; !complete {
+		s.decision.Watch = baselines
+	}
+	return complete
+}
+
+// isRelease reports whether the rollout can be blamed for errors. A restart or a manual rollback only reports them.
+func (s *step) isRelease() bool {
+	return s.rollout.From.Content != s.rollout.To.Content && !s.isManualRollback(s.previousRollout())
+}
+
+// baselineTask returns a task that has served the service's routes so far, perhaps under another name, or nil.
+func (s *situation) baselineTask(sv *service) *task {
+	takenOver := func(old swarm.Route) bool {
+		return slices.ContainsFunc(sv.to.Routes, func(r swarm.Route) bool { return reflect.DeepEqual(r.Rule, old.Rule) })
+	}
+	for _, other := range append([]*service{sv}, s.services...) {
+		if other.from == nil || len(other.from.Routes) == 0 || other != sv && !slices.ContainsFunc(other.from.Routes, takenOver) {
+			continue
+		}
+		return servingTask(other, func(t *task) bool { return t.Spec == other.from.Spec })
+	}
+	return nil
+}
+
+// servingTask returns the service's task that became healthy last among those that ok accepts, or nil.
+func servingTask(sv *service, ok func(*task) bool) (last *task) {
+	for _, st := range sv.all() {
+		for _, t := range st.tasks {
+			if t.holding() && t.healthy() && !t.Reloads() && ok(t) && (last == nil || t.Status.Healthy.After(last.Status.Healthy)) {
+				last = t
+			}
+		}
+	}
+	return last
+}
+
+func (s *situation) verification(sv *service) *swarm.Verification {
+	at := slices.IndexFunc(s.rollout.Verifications, func(v swarm.Verification) bool { return v.Service == sv.name })
+	if at < 0 {
+		return nil
+	}
+	return &s.rollout.Verifications[at]
+}
+
+// observed returns the result of a watch and whether it has a report, and asks to be called for the next one.
+func (s *judgement) observed(watch swarm.ResponseWatch) (observation.Result, bool) {
+	result, known := s.view.Responses[watch.Service]
+	if !known || result.Key != watch.Key {
+		result = observation.Result{Began: s.now}
+	}
+	delay := resultPoll
+	if result.At.IsZero() {
+		delay = min(max(s.now.Sub(result.Began)/2, minResultPoll), resultPoll)
+	}
+	s.ask(s.now.Add(delay))
+	return result, !result.At.IsZero()
+}
+
+// deployment identifies the containers that the rollout has brought or has yet to take away.
+type deployment struct {
+	key      uint64
+	starting bool // errors are to be expected
+}
+
+func (s *judgement) deployment() deployment {
+	d, hash := deployment{starting: slices.ContainsFunc(s.preStart, (*task).live)}, fnv.New64()
+	_, _ = fmt.Fprint(hash, s.rollout.ID, s.rollout.Turned.IsZero(), s.rollout.Groups)
+	for _, t := range s.tasks {
+		st, sv := t.replica, t.replica.service
+		switch {
+		case !t.live() || st.late:
+		case sv.want == nil, t.Spec != sv.want.Spec && t.healthy() && t.Desired <= swarm.DesiredDrain:
+			_, _ = fmt.Fprint(hash, t.ID)
+		case t.holding() && s.isNew(sv, t) && s.tolerated(st) == nil:
+			ready := t.healthy() && !t.Reloads() && !sv.ends
+			d.starting = d.starting || !ready
+			_, _ = fmt.Fprint(hash, t.ID, ready)
+		}
+	}
+	d.key = hash.Sum64()
+	return d
+}
+
+// pendingVerification is a service whose responses the rollout waits for.
+type pendingVerification struct {
+	service  *service
+	why      string // empty until there are errors
+	keepsOld bool   // the replicas of the previous version stay meanwhile
+}
+
+// verify advances the verifications. During a rollback, it checks that those which have failed recover.
+func (s *step) verify() {
+	if len(s.rollout.Verifications) == 0 || s.view.Responses == nil {
+		return
+	}
+	d := s.deployment()
+	for _, sv := range s.services {
+		v := s.verification(sv)
+		if v == nil || sv.want == nil || v.Persists {
+			continue
+		}
+		checksRecovery := v.Failure != "" && !s.rollout.Turned.IsZero()
+		if checksRecovery || v.Failure == "" && !sv.back && s.needsVerification(sv) {
+			s.verifyService(sv, v, d)
+		}
+	}
+}
+
+func (s *step) verifyService(sv *service, v *swarm.Verification, d deployment) {
+	current := servingTask(sv, func(t *task) bool { return t.Spec == sv.want.Spec })
+	old := servingTask(sv, func(t *task) bool { return t.Spec != sv.want.Spec })
+	if current == nil || old == nil && (d.starting || s.wasCompared(sv)) || old != nil && (sv.back || !s.isRelease()) {
+		v.FailingSince = time.Time{}
+		return
+	}
+	watch := swarm.ResponseWatch{Service: sv.name, Key: d.key, Task: current.ID}
+	if old != nil {
+		watch.OldTask = old.ID
+	}
+	result, ok := s.observed(watch)
+	found := s.compareResponses(sv, v.Before, result, old != nil)
+	watch.WarmUp = found.warmUp
+	s.decision.Watch = append(s.decision.Watch, watch)
+
+	pending := pendingVerification{service: sv, keepsOld: old != nil}
+	switch {
+	case !ok, found.text == "" && old == nil && expectsVisitors(sv, v.Before, result):
+	case found.text == "":
+		v.Served, v.FailingSince = true, time.Time{}
+		return
+	case v.FailingSince.Before(result.Began):
+		v.FailingSince, pending.why = result.At, found.text
+	case found.evidence == "" || d.starting || s.view.Unreachable[current.Node] || result.At.Sub(v.FailingSince) < minFailing:
+		pending.why = found.text
+	case v.Failure == "":
+		v.Failure, v.FailingSince = found.evidence, time.Time{}
+		return
+	default:
+		v.Persists = true
+		return
+	}
+	s.unverified = append(s.unverified, pending)
+}
+
+// wasCompared reports whether the service's analysis has judged all that the rollout changes. Unlike a comparison
+// with the past, it cannot mistake an outage for a bad release.
+func (s *situation) wasCompared(sv *service) bool {
+	a := s.analysis(sv)
+	return a != nil && s.traffic(a).New.Requests >= comparedRequests && !changesRoutes(sv) &&
+		!slices.ContainsFunc(s.services, func(other *service) bool { return other != sv && affectsResponses(other) })
+}
+
+// awaitsResponses reports whether the service keeps its old replicas until the new ones respond properly.
+func (s *situation) awaitsResponses(sv *service) bool {
+	return slices.ContainsFunc(s.unverified, func(p pendingVerification) bool { return p.service == sv && p.keepsOld })
+}
+
+// verificationWait describes the errors that the rollout hopes are a warm-up, or returns "".
+func (s *situation) verificationWait() string {
+	for _, p := range s.unverified {
+		if p.why != "" {
+			return "waiting for " + p.service.name + " to serve requests: " + p.why
+		}
+	}
+	return ""
+}
+
+// suspects returns the services whose change may have broken the routes of sv: itself and its dependencies, or
+// else all.
+func (s *situation) suspects(sv *service) []*service {
+	unchanged := func(other *service) bool { return !affectsResponses(other) }
+	if near := slices.DeleteFunc(s.withDependencies(sv), unchanged); len(near) > 0 {
+		return near
+	}
+	return slices.DeleteFunc(slices.Clone(s.services), unchanged)
+}
+
+// failedVerification returns the failure of a service whose routes the rollout has broken, or nil.
+func (s *situation) failedVerification(sv *service) *failure {
+	v := s.verification(sv)
+	if v == nil || v.Failure == "" || sv.back {
+		return nil
+	}
+	f := &failure{replica: &replica{service: sv}, at: s.now, why: sv.name + ": " + v.Failure, suspects: s.suspects(sv)}
+	if len(sv.replicas) > 0 {
+		f.replica = sv.replicas[0]
+	}
+	return f
+}
+
+// blameEnvironment notes that the rollback has cured none of the errors that it was meant to.
+func (s *step) blameEnvironment() {
+	r := &s.rollout
+	cured := func(v swarm.Verification) bool { return v.Failure != "" && !v.Persists }
+	if slices.ContainsFunc(r.Verifications, persists) && !slices.ContainsFunc(r.Verifications, cured) {
+		r.Again = s.now.Add(environmentWait)
+		r.Why += "; the errors continue after the rollback, so the cause is elsewhere and the commit is not quarantined"
+	}
+}
+
+func persists(v swarm.Verification) bool { return v.Persists }
+
+// stillFails reports whether the requests that failed the last rollout keep failing. Another attempt could not be
+// judged then.
+func (s *situation) stillFails() bool {
+	return slices.ContainsFunc(s.rollout.Verifications, func(v swarm.Verification) bool {
+		return v.Failure != "" && s.reportedFailing(v.Service)
+	})
+}
+
+// reportedFailing reports whether a node has raised a condition for the service's requests.
+func (s *situation) reportedFailing(service string) bool {
+	id := swarm.NewServiceID(s.view.Record.Name, service)
+	return slices.ContainsFunc(s.nodes, func(n swarm.Node) bool {
+		return n.State != swarm.NodeDown &&
+			slices.ContainsFunc(n.Description.FailingRoutes, func(f swarm.FailingRoute) bool { return f.Service == id })
+	})
+}

@@ -1,0 +1,223 @@
+package reconciler
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/observation"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// site plays the leader's observer for a fake cluster, once a second.
+type site struct {
+	*cluster
+	watches []swarm.ResponseWatch
+
+	// root and visit return the status of a request. bad is for how long a bad version has served, or negative.
+	root, visit func(bad time.Duration) int
+}
+
+// fails returns the responses of a release that is fine after a warm-up.
+func fails(status int, warmUp time.Duration) func(time.Duration) int {
+	return func(bad time.Duration) int {
+		if bad >= 0 && bad < warmUp {
+			return status
+		}
+		return 200
+	}
+}
+
+const forever = 24 * time.Hour
+
+func newSite() *site {
+	s := &site{cluster: newCluster("n1"), root: fails(0, 0)}
+	s.responses = map[string]observation.Result{}
+	s.check = func(_ *cluster, d swarm.Decision) { s.watches = d.Watch }
+	return s
+}
+
+// deploy accepts a stack in which env=bad or port=81 marks the bad version, and runs until its rollout is over.
+func (s *site) deploy(t *testing.T, text string, limit time.Duration) swarm.Rollout {
+	t.Helper()
+	stack := parseStack(t, text)
+	for i := range stack.Services {
+		stack.Services[i].Task.Manifest = swarm.Digest(stack.Services[i].Task.Image)
+	}
+	s.accept("v", stack)
+	for end := s.now.Add(limit); s.now.Before(end) && !s.over(); {
+		s.tick()
+	}
+	if s.problem != "" {
+		t.Fatal(s.problem)
+	}
+	return s.record.Rollout
+}
+
+func (s *site) tick() {
+	s.run(time.Second, nil)
+	results := map[string]observation.Result{}
+	for _, w := range s.watches {
+		r := s.responses[w.Service]
+		if r.Key != w.Key {
+			r = observation.Result{Key: w.Key, Began: s.now}
+		}
+		r.At, r.Roots = s.now, []swarm.RootResponse{{Route: w.Service, URL: "shop/", Status: s.root(s.badFor(w.Task))}}
+		if w.OldTask != "" {
+			r.OldRoots = []swarm.RootResponse{{Route: w.Service, URL: "shop/", Status: s.root(s.badFor(w.OldTask))}}
+		}
+		for range number(s.visit != nil) * (5 + 95*number(w.Baseline)) {
+			request := swarm.ResponseCounts{Requests: 1, Failed: number(s.visit(s.badFor(w.Task)) >= 500)}
+			if r.Visitors = r.Visitors.Plus(request); s.now.Sub(r.Began) > w.WarmUp {
+				r.Warm = r.Warm.Plus(request)
+			}
+		}
+		results[w.Service] = r
+	}
+	s.responses = results
+	s.settle()
+}
+
+func (s *site) badFor(id swarm.TaskID) time.Duration {
+	own := s.tasks[id]
+	if r := s.record.Rollout; r.Phase == swarm.PhaseProgressing && s.contents[r.To.Content] != nil {
+		if web, _ := s.contents[r.To.Content].Service("web"); len(web.Routes) > 0 && web.Routes[0].Port == 81 {
+			return s.now.Sub(r.Began)
+		}
+	}
+	for _, t := range s.tasks {
+		if (t == own || t.Service != own.Service) && t.Status.State == swarm.TaskHealthy && strings.HasPrefix(s.specs[t.Spec].Env["V"], "bad") {
+			return s.now.Sub(t.Status.Healthy)
+		}
+	}
+	return -1
+}
+
+func TestReleaseIsComparedWithTheServiceBeforeIt(t *testing.T) {
+	const web = "web image=web:1 port=80 "
+	always := func(status int) func(time.Duration) int { return func(time.Duration) int { return status } }
+	for name, c := range map[string]struct {
+		from, to    string
+		root, visit func(time.Duration) int
+		want        swarm.Phase
+		seconds     int // until the verdict, give or take a few
+		why         string
+	}{
+		"a good release takes no longer": {want: swarm.PhaseHealthy, seconds: 5},
+		"the root fails":                 {root: fails(500, forever), seconds: 30, why: "web: shop/ returns 500, against 200 before the change"},
+		"only visitors' URLs fail":       {visit: fails(500, forever), seconds: 30, why: "against 0 of 100 before the change"},
+		"a warm-up":                      {root: fails(500, 25*time.Second), visit: fails(500, 25*time.Second), want: swarm.PhaseHealthy, seconds: 60},
+		"a slow start":                   {root: fails(502, 100*time.Second), want: swarm.PhaseHealthy, seconds: 100},
+		"no start":                       {root: fails(502, forever), seconds: 120},
+		"a new image migrates":           {to: "web image=web:2 port=80 env=bad", root: fails(503, 9*time.Minute), want: swarm.PhaseHealthy, seconds: 540},
+		"a new image fails":              {to: "web image=web:2 port=80 env=bad", root: fails(500, forever), seconds: 30},
+		"monitor extends the warm-up":    {to: web + "env=bad monitor=1m", root: fails(500, 50*time.Second), want: swarm.PhaseHealthy, seconds: 60},
+		"a wrong port":                   {to: "web image=web:1 port=81", root: fails(502, forever), seconds: 5},
+		"a rename":                       {to: "app image=web:1 port=80 env=bad", root: fails(500, forever), seconds: 30},
+		"a change to the database":       {from: web + "\ndb group=data", to: web + "\ndb group=data env=bad", root: fails(500, forever), seconds: 30},
+		"it failed before":               {root: always(500), visit: always(500), want: swarm.PhaseHealthy, seconds: 30},
+		"opted out":                      {to: web + "env=bad rollback_on_errors=false", root: fails(500, forever), want: swarm.PhaseHealthy, seconds: 5},
+		"continue":                       {to: web + "env=bad on_failure=continue", root: fails(500, forever), want: swarm.PhaseHealthy, seconds: 30, why: "tolerated"},
+		"old replicas stay":              {from: web + "replicas=3", to: web + "replicas=3 env=bad", root: fails(500, forever), seconds: 30, why: "on the old version"},
+		"start-first":                    {to: web + "env=bad order=start-first", root: fails(500, forever), seconds: 30, why: "on the old version"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite()
+			s.deploy(t, cmp.Or(c.from, web), time.Hour)
+			if s.visit = c.visit; c.root != nil {
+				s.root = c.root
+			}
+			r, want := s.deploy(t, cmp.Or(c.to, web+"env=bad"), time.Hour), cmp.Or(c.want, swarm.PhaseRolledBack)
+			took := int(cmp.Or(r.Turned, r.Over).Sub(r.Began).Seconds())
+			if r.Phase != want || took < c.seconds || took > c.seconds+3 || !strings.Contains(r.Why, c.why) {
+				t.Errorf("%s after %d s: %s\nwant %s after %d s: %s\n%s", r.Phase, took, r.Why, want, c.seconds, c.why, &s.out)
+			}
+			if quarantined := len(s.record.Quarantine) > 0; quarantined != (want == swarm.PhaseRolledBack) {
+				t.Errorf("quarantined = %t", quarantined)
+			}
+		})
+	}
+}
+
+func TestCommitIsRetriedWhenAnOutageThatRolledItBackEnds(t *testing.T) {
+	s, outage := newSite(), false
+	s.deploy(t, "web port=80", time.Hour)
+	s.root = func(bad time.Duration) int {
+		outage = outage || bad >= 0
+		return 200 + 300*number(outage)
+	}
+	s.nodes["n1"].Description.FailingRoutes = []swarm.FailingRoute{{Service: "shop/web"}}
+	r := s.deploy(t, "web port=80 env=bad", time.Hour)
+	if r.Phase != swarm.PhaseRolledBack || !strings.Contains(r.Why, "the cause is elsewhere") || len(s.record.Quarantine) > 0 {
+		t.Fatalf("want a rollback without quarantine:\n%s", &s.out)
+	}
+	for range 600 {
+		s.tick()
+	}
+	if s.record.Rollout.ID != r.ID {
+		t.Fatalf("retried during the outage:\n%s", &s.out)
+	}
+	s.root, s.nodes["n1"].Description.FailingRoutes = fails(0, 0), nil
+	for range 20 {
+		s.tick()
+	}
+	if s.record.Healthy.Content != r.To.Content {
+		t.Errorf("not deployed after the outage:\n%s", &s.out)
+	}
+}
+
+func TestSecondBadCommitIsComparedWithTheLastGoodOne(t *testing.T) {
+	s := newSite()
+	s.root = fails(500, forever)
+	s.deploy(t, "web port=80", time.Hour)
+	s.deploy(t, "web port=80 env=bad", 15*time.Second)
+	if r := s.deploy(t, "web port=80 env=bad2", time.Hour); r.Phase != swarm.PhaseRolledBack {
+		t.Errorf("want a rollback:\n%s", &s.out)
+	}
+}
+
+func TestFirstDeploymentFailsUntilItServes(t *testing.T) {
+	s := newSite()
+	s.root, s.nodes["n1"].Description.FailingRoutes = fails(500, 2*time.Minute), []swarm.FailingRoute{{Service: "shop/web"}}
+	s.deploy(t, "web port=80 env=bad", time.Hour)
+	for range 120 {
+		if s.tick(); s.record.Rollout.Phase != swarm.PhaseFailed {
+			t.Fatalf("want it to stay failed:\n%s", &s.out)
+		}
+	}
+	s.nodes["n1"].Description.FailingRoutes = nil
+	for range 10 {
+		s.tick()
+	}
+	if s.record.Rollout.Phase != swarm.PhaseHealthy {
+		t.Errorf("want it to recover:\n%s", &s.out)
+	}
+}
+
+func TestBackgroundErrorsCauseNoRollback(t *testing.T) {
+	random := rand.New(rand.NewPCG(5, 6))
+	for _, rate := range []float64{0.02, 0.2} {
+		for range 50 {
+			s := newSite()
+			s.visit = func(time.Duration) int { return 200 + 300*number(random.Float64() < rate) }
+			s.deploy(t, "web port=80", time.Hour)
+			if r := s.deploy(t, "web port=80 env=2", time.Hour); r.Phase != swarm.PhaseHealthy {
+				t.Fatalf("at an error rate of %v: %s: %s", rate, r.Phase, r.Why)
+			}
+		}
+	}
+}
+
+func TestRestartWaitsForTheRootButNeverFailsOnIt(t *testing.T) {
+	s := newSite()
+	s.deploy(t, "web port=80 env=bad", time.Hour)
+	s.root, s.record.Generation = fails(500, forever), map[string]uint64{"web": 1}
+	for s.tick(); !s.over(); {
+		s.tick()
+	}
+	if r := s.record.Rollout; r.Phase != swarm.PhaseHealthy || r.Over.Sub(r.Began) < defaultWarmUp {
+		t.Errorf("want it to leave the nodes time to report the errors:\n%s", &s.out)
+	}
+}
