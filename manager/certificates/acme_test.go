@@ -270,22 +270,12 @@ func TestWildcardUsesDNSChallenge(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	provider := records.(rfc2136Provider)
-	provider.propagation = c.propagation()
-	c.records = provider
+	c.records = records
 	c.startAll(1)
 	c.awaitSigned("*.example.org", root)
 	c.awaitSigned("shop.example.org", root)
 	c.awaitSigned("example.org", root)
 	c.waitFor("the challenge records are removed", func() bool { return len(c.names.TXT("_acme-challenge.example.org")) == 0 })
-}
-
-// propagation returns a propagation check that queries the test's DNS server.
-func (c *cluster) propagation() propagation {
-	_, port, _ := net.SplitHostPort(c.names.Address)
-	return propagation{port: port, resolver: &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, network, c.names.Address)
-	}}}
 }
 
 // No order may be placed before the Retry-After time.

@@ -38,8 +38,8 @@ type Nodes interface {
 // Records manages TXT records for DNS-01 challenges, which validate names that cannot be validated
 // on port 80.
 type Records interface {
-	// Set adds a TXT record and waits for it to propagate. The same record, or others with the same
-	// name, may already exist.
+	// Set adds a TXT record, which need not have propagated when it returns. The same record, or
+	// others with the same name, may already exist.
 	Set(ctx context.Context, name, value string) error
 	Remove(ctx context.Context, name, value string) error
 }
@@ -64,6 +64,8 @@ type Renewer struct {
 
 	reconcileMu sync.Mutex // excludes reconcile during a removal, whose fallback certificates it would drop
 	issuerMu    sync.Mutex // held across the read-modify-write of an issuer
+
+	propagation propagation
 }
 
 // New returns a Renewer. It orders no certificates until Lead is called.

@@ -242,6 +242,7 @@ func (c *cluster) lead(m *manager) {
 		defer c.mu.Unlock()
 		return c.authority
 	}
+	m.renewer.propagation = propagationAt(c.names.Address)
 	m.renewer.hostsOf = func(*store.View) []string { return c.wanted() }
 	ctx, cancel := context.WithCancel(context.Background())
 	ended, kill := make(chan struct{}), m.kill

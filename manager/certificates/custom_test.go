@@ -257,7 +257,6 @@ func TestExecProviderIsLegoCompatible(t *testing.T) {
 		t.Fatal(err)
 	}
 	hook := records.(execProvider)
-	hook.propagation = newCluster(t, 1).propagation()
 	if err := hook.run(t.Context(), "present", "_acme-challenge.example.org.", "v1"); err != nil {
 		t.Error(err)
 	}

@@ -2,9 +2,7 @@ package certificates
 
 import (
 	"bytes"
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"net/url"
@@ -19,14 +17,11 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/gitswarm/gitswarm/internal/util/shellwords"
-	"github.com/gitswarm/gitswarm/internal/util/sleep"
 )
 
 const (
-	commandTimeout          = 5 * time.Minute
-	propagationTimeout      = 2 * time.Minute // for a record to reach all nameservers of its zone
-	propagationPollInterval = 2 * time.Second
-	recordTTL               = 60 // seconds
+	commandTimeout = 5 * time.Minute
+	recordTTL      = 60 // seconds
 )
 
 // ParseRecords parses a DNS provider setting, which is either a command or
@@ -48,16 +43,12 @@ func ParseRecords(text string) (Records, error) {
 // execProvider manages records by running a command. As with lego's exec provider, the arguments
 // are "present" or "cleanup", the record name and the value.
 type execProvider struct {
-	words       []string
-	propagation propagation
+	words []string
 }
 
 // Set implements Records.
 func (c execProvider) Set(ctx context.Context, name, value string) error {
-	if err := c.run(ctx, "present", name, value); err != nil {
-		return err
-	}
-	return c.propagation.await(ctx, name, value)
+	return c.run(ctx, "present", name, value)
 }
 
 // Remove implements Records.
@@ -86,11 +77,10 @@ func (c execProvider) run(ctx context.Context, args ...string) error {
 
 // rfc2136Provider manages records with dynamic DNS updates (RFC 2136).
 type rfc2136Provider struct {
-	server      string // host:port of the primary nameserver
-	key         string // TSIG key name
-	algorithm   string
-	secret      string // base64
-	propagation propagation
+	server    string // host:port of the primary nameserver
+	key       string // TSIG key name
+	algorithm string
+	secret    string // base64
 }
 
 var (
@@ -129,10 +119,7 @@ func parseRFC2136(text string) (Records, error) {
 
 // Set implements Records.
 func (u rfc2136Provider) Set(ctx context.Context, name, value string) error {
-	if err := u.change(ctx, name, value, (*dns.Msg).Insert); err != nil {
-		return err
-	}
-	return u.propagation.await(ctx, name, value)
+	return u.change(ctx, name, value, (*dns.Msg).Insert)
 }
 
 // Remove implements Records.
@@ -161,16 +148,9 @@ func (u rfc2136Provider) change(ctx context.Context, name, value string, op func
 // findZone returns the zone that holds a record and the record's name in that zone. It follows
 // CNAMEs, which may delegate challenges to a dedicated zone.
 func (u rfc2136Provider) findZone(ctx context.Context, name string) (zone, target string, err error) {
-	for range maxCNAMEDepth {
-		resp, err := u.exchange(ctx, question(name, dns.TypeCNAME))
-		if err != nil {
-			return "", name, err
-		}
-		alias := cnameTarget(resp, name)
-		if alias == "" {
-			break
-		}
-		name = alias
+	name, err = followDelegation(name, func(name string) (*dns.Msg, error) { return u.exchange(ctx, question(name, dns.TypeCNAME)) })
+	if err != nil {
+		return "", name, err
 	}
 	for at, end := 0, false; !end; at, end = dns.NextLabel(name, at) {
 		resp, err := u.exchange(ctx, question(name[at:], dns.TypeSOA))
@@ -178,7 +158,7 @@ func (u rfc2136Provider) findZone(ctx context.Context, name string) (zone, targe
 			return "", name, err
 		}
 		for _, record := range resp.Answer {
-			if record.Header().Rrtype == dns.TypeSOA {
+			if record.Header().Rrtype == dns.TypeSOA && strings.EqualFold(record.Header().Name, name[at:]) { // not that of a CNAME's target
 				return name[at:], name, nil
 			}
 		}
@@ -186,7 +166,28 @@ func (u rfc2136Provider) findZone(ctx context.Context, name string) (zone, targe
 	return "", name, fmt.Errorf("no zone found for the record on %s", u.server)
 }
 
-const maxCNAMEDepth = 8
+const (
+	maxCNAMEDepth = 8
+	wildcardProbe = "_probe." // a label that no zone has
+)
+
+// followDelegation returns the name at which a challenge's record belongs. It follows CNAMEs, except
+// those of a wildcard, which the record will override. Only a wildcard also matches the names below
+// (RFC 4592, section 3.3.1). With an error, it returns the last name that it reached.
+func followDelegation(name string, queryCNAME func(name string) (*dns.Msg, error)) (string, error) {
+	for range maxCNAMEDepth {
+		resp, err := queryCNAME(name)
+		if err != nil || cnameTarget(resp, name) == "" {
+			return name, err
+		}
+		target, below := cnameTarget(resp, name), wildcardProbe+name
+		if resp, err = queryCNAME(below); err != nil || strings.EqualFold(cnameTarget(resp, below), target) {
+			return name, err
+		}
+		name = target
+	}
+	return name, nil
+}
 
 func question(name string, kind uint16) *dns.Msg {
 	return new(dns.Msg).SetQuestion(name, kind)
@@ -209,65 +210,4 @@ func (u rfc2136Provider) exchange(ctx context.Context, message *dns.Msg) (*dns.M
 	}
 	resp, _, err := client.ExchangeContext(ctx, message, u.server)
 	return resp, err
-}
-
-// propagation waits for a record to reach all nameservers of its zone. The CA may query any of
-// them, and a missing record fails the validation. The zero value uses the system resolver.
-type propagation struct {
-	resolver *net.Resolver
-	port     string // nameserver port; defaults to 53
-}
-
-// await blocks until all nameservers have the record. Unreachable servers are skipped and left for
-// the CA to check.
-func (s propagation) await(ctx context.Context, name, value string) error {
-	ctx, stop := context.WithTimeout(ctx, propagationTimeout)
-	defer stop()
-	servers := s.nameservers(ctx, name)
-	for {
-		pending := slices.DeleteFunc(slices.Clone(servers), func(server string) bool { return s.hasRecord(ctx, server, name, value) })
-		if len(pending) == 0 {
-			return nil
-		}
-		if sleep.For(ctx, propagationPollInterval) != nil {
-			return fmt.Errorf("DNS server %s does not have the new value of record %s yet: %w", pending[0], name, errors.Join(ctx.Err()))
-		}
-	}
-}
-
-// nameservers returns the addresses of the authoritative servers for name's zone.
-func (s propagation) nameservers(ctx context.Context, name string) (servers []string) {
-	resolver, port := s.resolver, s.port
-	if resolver == nil {
-		resolver = net.DefaultResolver
-	}
-	port = cmp.Or(port, "53")
-	for at, end := 0, false; !end; at, end = dns.NextLabel(name, at) {
-		found, _ := resolver.LookupNS(ctx, name[at:]) // if there are none, try the parent domain
-		for _, server := range found {
-			addresses, _ := resolver.LookupHost(ctx, server.Host)
-			for _, address := range addresses {
-				servers = append(servers, net.JoinHostPort(address, port))
-			}
-		}
-		if len(found) > 0 {
-			break
-		}
-	}
-	return servers
-}
-
-// hasRecord reports whether a DNS server has the record. It also returns true if the server is
-// unreachable. The same goes for a record name that is a CNAME, because the target's zone is
-// managed separately.
-func (s propagation) hasRecord(ctx context.Context, server, name, value string) bool {
-	client := &dns.Client{Timeout: 5 * time.Second}
-	resp, _, err := client.ExchangeContext(ctx, question(name, dns.TypeTXT), server)
-	if err != nil {
-		return ctx.Err() == nil
-	}
-	return cnameTarget(resp, name) != "" || slices.ContainsFunc(resp.Answer, func(record dns.RR) bool {
-		text, ok := record.(*dns.TXT)
-		return ok && strings.Join(text.Txt, "") == value
-	})
 }

@@ -25,8 +25,9 @@ func (t *term) startOrder(ctx context.Context, authority authority, request requ
 	t.mu.Unlock()
 	t.running.Go(func() {
 		o := &ordering{term: t, authority: authority, certificate: request.certificate, names: request.names}
-		var retryAfter time.Time // set from the CA's Retry-After header
-		orderCtx, cancel := context.WithTimeout(context.WithValue(ctx, retryAfterKey{}, &retryAfter), orderTimeout)
+		var retryAfter time.Time                        // set from the CA's Retry-After header
+		timeout := orderTimeout + 2*o.propagationTime() // on staging and in production
+		orderCtx, cancel := context.WithTimeout(context.WithValue(ctx, retryAfterKey{}, &retryAfter), timeout)
 		err := o.run(orderCtx)
 		cancel()
 		if err != nil && ctx.Err() == nil {
@@ -105,7 +106,7 @@ func (o *ordering) recordRejections(ctx context.Context, rejected rejections) er
 		if !ok {
 			continue
 		}
-		reason := describeRejection(problem)
+		reason := describeRejection(problem, o.usesDNS(name))
 		reasons = append(reasons, reason)
 		if len(o.names) == 1 {
 			continue
@@ -162,10 +163,26 @@ type rejections map[string]acme.Problem
 // Error implements error.
 func (r rejections) Error() string { return fmt.Sprintf("%d names were rejected", len(r)) }
 
-// rejectedNames returns the names that a rejectedIdentifier error identifies, if any.
+// pausedRE matches Let's Encrypt's response for names that have failed validation for too long.
+var pausedRE = regexp.MustCompile(`prevented from requesting certificates for (.+) and possibly others.*(https://[!-~]+)`)
+
+const maxPauseDetailLen = 16 << 10 // bytes; the link holds a token with the names
+
+// pausedNames returns the names that the CA has paused, and the link that unpauses them. The error
+// has the type of a rate limit, but waiting does not end it, and other names are not affected.
+func pausedNames(problem acme.Problem) (names []string, link string) {
+	match := pausedRE.FindStringSubmatch(problem.Detail)
+	if problem.Type != acme.ProblemTypeRateLimited || match == nil || len(problem.Detail) > maxPauseDetailLen {
+		return nil, ""
+	}
+	return strings.Split(match[1], ", "), match[2]
+}
+
+// rejectedNames returns the names that an error identifies as forbidden or paused, if any.
 func rejectedNames(err error, names []string) rejections {
 	problem, isProblem := errors.AsType[acme.Problem](err)
-	if !isProblem || problem.Type != acme.ProblemTypeRejectedIdentifier {
+	paused, _ := pausedNames(problem)
+	if !isProblem || problem.Type != acme.ProblemTypeRejectedIdentifier && paused == nil {
 		return nil
 	}
 	rejected := make(rejections)
@@ -173,7 +190,8 @@ func rejectedNames(err error, names []string) rejections {
 		at := slices.IndexFunc(problem.Subproblems, func(p acme.Subproblem) bool { return p.Identifier.Value == name })
 		if at >= 0 {
 			rejected[name] = problem.Subproblems[at].Problem
-		} else if strings.Contains(problem.Detail, strconv.Quote(name)) { // Let's Encrypt reports a single name only in the detail
+		} else if slices.Contains(paused, name) || strings.Contains(problem.Detail, strconv.Quote(name)) {
+			// Let's Encrypt reports a single name only in the detail.
 			rejected[name] = problem
 		}
 	}
@@ -181,9 +199,13 @@ func rejectedNames(err error, names []string) rejections {
 }
 
 // describeRejection returns a user-facing explanation of why a name was rejected and how to fix it.
-func describeRejection(problem acme.Problem) string {
+func describeRejection(problem acme.Problem, byDNS bool) string {
+	if _, link := pausedNames(problem); link != "" {
+		return "the CA has paused this name after repeated failures: open " + link + " to unpause it, then run `gitswarm cert retry`"
+	}
 	summary := "the CA rejected the name"
-	switch strings.TrimPrefix(problem.Type, acme.ProblemTypeNamespace) {
+	kind := strings.TrimPrefix(problem.Type, acme.ProblemTypeNamespace)
+	switch kind {
 	case "dns":
 		summary = "the name does not resolve: add a DNS record that points to the cluster's nodes"
 	case "connection":
@@ -194,6 +216,9 @@ func describeRejection(problem acme.Problem) string {
 		summary = "a CAA record for the domain does not allow this CA: add one that does"
 	case "rejectedIdentifier", "unsupportedIdentifier":
 		summary = "the CA does not issue certificates for this name"
+	}
+	if byDNS && slices.Contains([]string{"dns", "connection", "unauthorized", "incorrectResponse"}, kind) {
+		summary = "the CA did not find the challenge's TXT record: check that acme_dns creates it in the public zone"
 	}
 	if problem.Detail == "" {
 		return summary

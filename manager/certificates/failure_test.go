@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -48,6 +49,36 @@ func TestRejectedNames(t *testing.T) {
 		names := rejectedNames(c.err, []string{"a.example.org", "b.example.org", "c.example.org"})
 		if got := slices.Sorted(maps.Keys(names)); !slices.Equal(got, c.want) {
 			t.Errorf("rejectedNames(%v) = %q, want %q", c.err, got, c.want)
+		}
+	}
+}
+
+func TestPausedNamesFailAloneAndKeepTheLink(t *testing.T) {
+	link := "https://ca.example/unpause?jwt=" + strings.Repeat("x", 2*maxDetailLen)
+	paused := acme.Problem{Type: acme.ProblemTypeRateLimited, Detail: "Your account is temporarily prevented from requesting " +
+		"certificates for a.example.org, b.example.org and possibly others. Please visit: " + link}
+	rejected := rejectedNames(paused, []string{"example.org", "a.example.org", "b.example.org"})
+	if got := describeRejection(rejected["b.example.org"], false); len(rejected) != 2 || !strings.Contains(got, link) {
+		t.Errorf("%d names were rejected with %q, want 2 with the link", len(rejected), got)
+	}
+	if rejectsName(rejected) {
+		t.Error("a pause on staging would stop the production order")
+	}
+}
+
+func TestAdviceMatchesTheChallenge(t *testing.T) {
+	for _, byDNS := range []bool{false, true} {
+		if got := describeRejection(acme.Problem{Type: acme.ProblemTypeUnauthorized}, byDNS); strings.Contains(got, "TXT") != byDNS {
+			t.Errorf("DNS challenge %t: %s", byDNS, got)
+		}
+	}
+}
+
+func TestValidAuthorizationNeedsNoChallenge(t *testing.T) {
+	for status, usable := range map[string]bool{acme.StatusValid: true, acme.StatusPending: false} {
+		_, err := new(ordering).selectChallenge(acme.Authorization{Status: status, Challenges: []acme.Challenge{{Type: acme.ChallengeTypeDNS01}}})
+		if (err == nil) != usable {
+			t.Errorf("%s authorization without an HTTP challenge: err = %v", status, err)
 		}
 	}
 }

@@ -9,9 +9,11 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/mholt/acmez/v3/acme"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
@@ -20,7 +22,7 @@ import (
 )
 
 const (
-	orderTimeout = 15 * time.Minute // includes DNS propagation
+	orderTimeout = 15 * time.Minute // excludes DNS propagation
 	maxOrderAge  = 24 * time.Hour   // how long an order is resumed while the CA is not responding
 	pollInterval = time.Second      // for orders that the CA is processing
 
@@ -74,7 +76,7 @@ func (o *ordering) run(ctx context.Context) error {
 // validateOnStaging validates the names against the staging directory.
 func (o *ordering) validateOnStaging(ctx context.Context) error {
 	// A Retry-After from staging must not delay production orders.
-	ctx, cancel := context.WithTimeout(context.WithValue(ctx, retryAfterKey{}, new(time.Time)), stagingTimeout)
+	ctx, cancel := context.WithTimeout(context.WithValue(ctx, retryAfterKey{}, new(time.Time)), stagingTimeout+o.propagationTime())
 	defer cancel()
 	orderCtx, cancelOrder := context.WithTimeout(ctx, stagingOrderTimeout)
 	defer cancelOrder()
@@ -96,7 +98,7 @@ func (o *ordering) validateOnStaging(ctx context.Context) error {
 func rejectsName(err error) bool {
 	rejected, _ := errors.AsType[rejections](err)
 	for _, problem := range rejected {
-		if problem.Type != acme.ProblemTypeServerInternal {
+		if problem.Type != acme.ProblemTypeServerInternal && problem.Type != acme.ProblemTypeRateLimited {
 			return true
 		}
 	}
@@ -171,17 +173,30 @@ func (o *ordering) selectChallenges(ctx context.Context) (validations []validati
 		if err != nil {
 			return nil, fmt.Errorf("get authorization: %w", err)
 		}
-		kind := acme.ChallengeTypeHTTP01
-		if authorization.Wildcard || o.authority.useDNS {
-			kind = acme.ChallengeTypeDNS01
+		challenge, err := o.selectChallenge(authorization)
+		if err != nil {
+			return nil, err
 		}
-		i := slices.IndexFunc(authorization.Challenges, func(c acme.Challenge) bool { return c.Type == kind })
-		if i < 0 {
-			return nil, fmt.Errorf("validate %s: the CA does not offer a %s challenge", authorization.IdentifierValue(), kind)
-		}
-		validations = append(validations, validation{authorization, authorization.Challenges[i]})
+		validations = append(validations, validation{authorization, challenge})
 	}
 	return validations, nil
+}
+
+// selectChallenge returns no challenge for an authorization that is already decided. That lists only
+// the challenge that was used (RFC 8555, section 7.1.4), which may be of the other type.
+func (o *ordering) selectChallenge(authorization acme.Authorization) (none acme.Challenge, err error) {
+	if authorization.Status != acme.StatusPending {
+		return none, nil
+	}
+	kind := acme.ChallengeTypeHTTP01
+	if o.usesDNS(authorization.IdentifierValue()) {
+		kind = acme.ChallengeTypeDNS01
+	}
+	i := slices.IndexFunc(authorization.Challenges, func(c acme.Challenge) bool { return c.Type == kind })
+	if i < 0 {
+		return none, fmt.Errorf("validate %s: the CA does not offer a %s challenge", authorization.IdentifierValue(), kind)
+	}
+	return authorization.Challenges[i], nil
 }
 
 // storeOrder writes the order to the log. It must be called before the CA sends challenge requests
@@ -224,8 +239,9 @@ func (o *ordering) put(ctx context.Context, next swarm.HostCertificate) error {
 func (o *ordering) validate(ctx context.Context) error {
 	pending := slices.DeleteFunc(slices.Clone(o.validations), func(p validation) bool { return p.authorization.Status != acme.StatusPending })
 	records := slices.DeleteFunc(slices.Clone(pending), func(p validation) bool { return p.challenge.Type != acme.ChallengeTypeDNS01 })
-	defer o.removeRecords(ctx, records)
-	if err := o.setRecords(ctx, records); err != nil {
+	created, err := o.setRecords(ctx, records)
+	defer o.removeRecords(ctx, created)
+	if err != nil {
 		return err
 	}
 	if len(pending) > len(records) {
@@ -422,29 +438,57 @@ func signingRequest(key []byte, names []string) ([]byte, error) {
 	return x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{DNSNames: names}, private)
 }
 
-// setRecords creates the TXT records for DNS-01 challenges.
-func (o *ordering) setRecords(ctx context.Context, validations []validation) error {
-	if len(validations) > 0 && o.Records == nil {
-		return errors.New("this manager cannot create DNS records: set acme_dns in its configuration file")
+// usesDNS reports whether a name is validated with the DNS-01 challenge.
+func (o *ordering) usesDNS(name string) bool {
+	return o.authority.useDNS || strings.HasPrefix(name, "*.")
+}
+
+// propagationTime is how long one validation of the order may wait for DNS records.
+func (o *ordering) propagationTime() time.Duration {
+	if slices.ContainsFunc(o.names, o.usesDNS) {
+		return maxPropagationWait
 	}
+	return 0
+}
+
+// txtRecord is the response to a DNS-01 challenge.
+type txtRecord struct{ name, value string }
+
+// setRecords creates the TXT records for DNS-01 challenges, and waits for them together. It returns
+// the records to remove, even with an error.
+func (o *ordering) setRecords(ctx context.Context, validations []validation) (records []txtRecord, err error) {
+	if len(validations) > 0 && o.Records == nil {
+		return nil, errors.New("this manager cannot create DNS records: set acme_dns in its configuration file")
+	}
+	var awaited []txtRecord
 	for _, p := range validations {
-		if err := o.Records.Set(ctx, recordName(p), p.challenge.DNS01KeyAuthorization()); err != nil {
-			return err
+		name := p.challenge.DNS01TXTRecordName() + "."
+		r := txtRecord{o.propagation.target(ctx, name), p.challenge.DNS01KeyAuthorization()}
+		awaited = append(awaited, r)
+		err := o.Records.Set(ctx, r.name, r.value)
+		if err != nil && r.name != name && o.Records.Set(ctx, name, r.value) == nil { // the provider follows the CNAME itself
+			r.name, err = name, nil
+		}
+		if records = append(records, r); err != nil {
+			return records, err
 		}
 	}
-	return nil
+	failures := 0
+	if problem := o.certificate.Problem; problem != nil {
+		failures = problem.Attempts
+	}
+	var group errgroup.Group
+	for _, r := range awaited {
+		group.Go(func() error { return o.propagation.await(ctx, r.name, r.value, failures) })
+	}
+	return records, group.Wait()
 }
 
 // removeRecords deletes the records created by setRecords, even if ctx is canceled.
-func (o *ordering) removeRecords(ctx context.Context, validations []validation) {
-	for _, p := range validations {
-		if o.Records == nil {
-			return
-		}
-		if err := o.Records.Remove(context.WithoutCancel(ctx), recordName(p), p.challenge.DNS01KeyAuthorization()); err != nil {
-			o.Log.Warn("failed to remove DNS challenge record", "record", recordName(p), "err", err)
+func (o *ordering) removeRecords(ctx context.Context, records []txtRecord) {
+	for _, r := range records {
+		if err := o.Records.Remove(context.WithoutCancel(ctx), r.name, r.value); err != nil {
+			o.Log.Warn("failed to remove DNS challenge record", "record", r.name, "err", err)
 		}
 	}
 }
-
-func recordName(p validation) string { return p.challenge.DNS01TXTRecordName() + "." }
