@@ -5,6 +5,9 @@ services:
     image: mongo:8
     hostname: "mongo-{{.Task.Slot}}"
     command: [mongod, --replSet, rs0, --bind_ip_all, --quiet]
+    environment:
+      # Disables the allocator's per-CPU caches, with which MongoDB 8 fails on Linux 6.19 and early 7.0.
+      GLIBC_TUNABLES: glibc.pthread.rseq=1
     volumes:
       - data:/data/db
       - ./health.js:/health.js:ro
