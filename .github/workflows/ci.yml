@@ -31,7 +31,7 @@ jobs:
             ~/go/pkg/mod
           key: ${{ matrix.group }}-${{ hashFiles('**/go.mod', 'internal/util/build/releases') }}
       - uses: mamba-org/setup-micromamba@v2
-      - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" make ci GROUP=${{ matrix.group }}
+      - run: sudo --preserve-env=CI,GOTOOLCHAIN,MAMBA_ROOT_PREFIX env "PATH=$PATH" "HOME=$HOME" make ci GROUP=${{ matrix.group }}
       - name: Make the caches readable
         run: sudo chown -R "$USER" ~/.cache ~/go
       - if: failure()

@@ -23,4 +23,4 @@ jobs:
       - uses: actions/setup-go@v5
         with: {go-version-file: go.mod}
       - uses: mamba-org/setup-micromamba@v2
-      - run: sudo --preserve-env env "PATH=$PATH" make nightly GROUP=${{ matrix.group }}
+      - run: sudo --preserve-env=CI,GOTOOLCHAIN,MAMBA_ROOT_PREFIX env "PATH=$PATH" make nightly GROUP=${{ matrix.group }}
