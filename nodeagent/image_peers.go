@@ -77,7 +77,7 @@ func (a *Agent) findImagePeer(ctx context.Context, request imagetransfer.Request
 		return nil, err
 	}
 	if found.Peer == "" {
-		return nil, imagetransfer.ErrNoPeer
+		return nil, &imagetransfer.NoPeerError{Manifests: found.Manifests}
 	}
 	select {
 	case <-ctx.Done():

@@ -101,6 +101,7 @@ func Manager(c Config) (_ *Parts, err error) {
 	}
 	c.Dispatcher.Local, c.Dispatcher.Store, c.Dispatcher.Blobs, c.Dispatcher.Peers = node, p.Store, p.Blobs, p.Peers
 	c.Dispatcher.Registries, c.Dispatcher.Log = lookup, c.Log
+	c.Dispatcher.Manifests = c.Leader.Registry.Manifests
 	p.Dispatcher = dispatcher.New(c.Dispatcher)
 	c.Leader.Node, c.Leader.Store, c.Leader.Blobs, c.Leader.Agents, c.Leader.Peers = node, p.Store, p.Blobs, p.Dispatcher, p.Peers
 	c.Leader.Log = c.Log

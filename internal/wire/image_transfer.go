@@ -69,6 +69,9 @@ type ImagePeerRequest struct {
 // ImagePeerResponse is the response to an ImagePeerRequest.
 type ImagePeerResponse struct {
 	Peer swarm.NodeID `cbor:"1,keyasint,omitempty"` // empty if there is none
+
+	// Manifests are those of the image that the leader has read. They are sent if there is no peer.
+	Manifests map[swarm.Digest][]byte `cbor:"2,keyasint,omitempty"`
 }
 
 // FindImagePeer asks for a peer. If there is one, the leader has sent this node an ImageReceive.

@@ -66,6 +66,8 @@ type Config struct {
 
 	// Registries returns how to reach a registry. Optional.
 	Registries func(ctx context.Context, host string) (swarm.RegistryAccess, error)
+	// Manifests returns the cached manifests of an image. Optional.
+	Manifests func(image swarm.Digest) map[swarm.Digest][]byte
 
 	Log       *slog.Logger            // optional
 	Heartbeat time.Duration           // optional: instead of what the cluster's settings say

@@ -74,6 +74,9 @@ func (d *Dispatcher) ConnectImagePeer(ctx context.Context, request wire.ImagePee
 		})
 	if sender == "" {
 		done()
+		if d.config.Manifests != nil {
+			return wire.ImagePeerResponse{Manifests: d.config.Manifests(request.Manifest)}, nil
+		}
 		return none, nil
 	}
 	return wire.ImagePeerResponse{Peer: sender}, d.introduce(ctx, request, sender, done)

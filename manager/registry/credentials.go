@@ -71,15 +71,19 @@ func (c *credentials) reload() {
 	c.config = config
 }
 
-// find returns the credential of a repository; it is empty if there is none.
-func (c *credentials) find(ctx context.Context, repository string) dockerconfig.Credential {
+// current returns the file's present content, or nil.
+func (c *credentials) current() *dockerconfig.File {
 	if c.changed() {
 		c.reload()
 	}
 	c.mu.Lock()
-	config := c.config
-	c.mu.Unlock()
-	found, err := config.Lookup(ctx, repository)
+	defer c.mu.Unlock()
+	return c.config
+}
+
+// find returns the credential of a repository; it is empty if there is none.
+func (c *credentials) find(ctx context.Context, repository string) dockerconfig.Credential {
+	found, err := c.current().Lookup(ctx, repository)
 	if err != nil { // the image may be public
 		c.log.Warn("credential helper failed", "repository", repository, "err", err)
 	}

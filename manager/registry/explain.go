@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/url"
 	"strings"
 	"syscall"
 	"unicode"
@@ -15,6 +16,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/name"
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 
+	"github.com/gitswarm/gitswarm/internal/pulllimit"
 	"github.com/gitswarm/gitswarm/internal/util/netutil/retryafter"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -33,10 +35,15 @@ func explain(ref name.Reference, err error) error {
 	}
 	switch {
 	case errors.As(err, &busy):
-		return fmt.Errorf("%w: %w: the request will be retried; logging in may raise the rate limit (`gitswarm registry login %s`)", ErrUnreachable, busy, host)
+		return fmt.Errorf("%w: %w: the request will be retried; %s", ErrUnreachable, busy, pulllimit.Advice(host))
 	case speaksPlainly(err):
 		return fmt.Errorf("%w: %s does not use TLS: if that is intended, run `gitswarm registry set %s --plain-http`", ErrUnreachable, host, host)
-	case errors.Is(err, ErrNotFound), errors.Is(err, errForeign), errors.Is(err, errTooLarge):
+	case errors.Is(err, errForeign):
+		if request, ok := errors.AsType[*url.Error](err); ok {
+			return request.Err // the URL may hold an alias or a signature
+		}
+		return err
+	case errors.Is(err, ErrNotFound), errors.Is(err, errTooLarge):
 		return err
 	case errors.As(err, &status):
 		return explainStatus(host, ref, status)
@@ -57,9 +64,13 @@ func explainStatus(host string, ref name.Reference, status *transport.Error) err
 	case code == http.StatusNotFound:
 		return fmt.Errorf("%w: %s has no %s: push it, or correct the name", ErrNotFound, host, ref.Identifier())
 	case code == http.StatusUnauthorized || code == http.StatusForbidden:
-		return fmt.Errorf("%w (%d): run `gitswarm registry login %s`, or correct the image name", ErrUnauthorized, code, host)
+		if strings.Contains(host, ".dkr.ecr") || strings.Contains(host, ".dkr-ecr") {
+			return fmt.Errorf("%w (%d): ECR passwords expire after 12 hours: configure the credential helper ecr-login "+
+				"in registry_config on every node, and check its IAM permissions and the image name", ErrUnauthorized, code)
+		}
+		return fmt.Errorf("%w (%d): run `gitswarm registry login %s -u USER`, or correct the image name", ErrUnauthorized, code, host)
 	case code == http.StatusTooManyRequests:
-		return fmt.Errorf("%w: rate limited by %s: will retry later; logging in may raise the limit (`gitswarm registry login %s`)", ErrUnreachable, host, host)
+		return fmt.Errorf("%w: rate limited by %s: will retry later; %s", ErrUnreachable, host, pulllimit.Advice(host))
 	case code >= 500:
 		return fmt.Errorf("%w: %s returned status %d: will retry later", ErrUnreachable, host, code)
 	default:
@@ -110,7 +121,7 @@ func plain(text string) string {
 			return ' '
 		}
 		return r
-	}, text)
+	}, strings.ReplaceAll(text, aliasSuffix, ""))
 	if len(text) > 300 {
 		text = strings.ToValidUTF8(text[:300], "") + "…"
 	}

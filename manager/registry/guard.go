@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"regexp"
 	"slices"
@@ -56,6 +57,9 @@ func (g *guard) check(request *http.Request) error {
 	if target.Host == g.registry {
 		return nil
 	}
+	if err := g.checkAddress(request.Context(), target); err != nil {
+		return err
+	}
 	reads := request.Method == http.MethodGet || request.Method == http.MethodHead
 	if request.Header.Get("Authorization") != "" || !reads {
 		if named := g.tokens.Load(); named != nil && named.Host == target.Host {
@@ -70,6 +74,29 @@ func (g *guard) check(request *http.Request) error {
 		return nil // an anonymous token, which says nothing of us
 	}
 	return g.checkRedirect(request.Context(), target, origin(request).URL)
+}
+
+// metadataIPv6 are the metadata services of AWS and Google Cloud, which are not link-local.
+var metadataIPv6 = []netip.Addr{netip.MustParseAddr("fd00:ec2::254"), netip.MustParseAddr("fd20:ce::254")}
+
+// checkAddress judges a literal internal address, whatever the request is for. Only a registry
+// inside the network may name one, and none may name a metadata service or, from another host, this one.
+func (g *guard) checkAddress(ctx context.Context, target *url.URL) error {
+	ip, internal := internalAddress(target)
+	switch {
+	case !internal, target.Hostname() == hostOf(g.registry), ip.IsLoopback() && loopback(g.registry):
+		return nil
+	case !inward(ctx, hostOf(g.registry)):
+		return fmt.Errorf("%w: %s redirects to %s: %w", errForeign, g.registry, target.Host, errInward)
+	case dialguard.IsLocal(ip) || slices.Contains(metadataIPv6, ip):
+		return fmt.Errorf("%w: %s redirects to %s, which is local to this node", errForeign, g.registry, target.Host)
+	}
+	return nil
+}
+
+func internalAddress(target *url.URL) (netip.Addr, bool) {
+	ip, err := netip.ParseAddr(target.Hostname())
+	return ip.Unmap().WithZone(""), err == nil && dialguard.IsInternal(ip)
 }
 
 var tokenRealm = regexp.MustCompile(`(?i)^bearer\s.*\brealm="([^"]+)"`)

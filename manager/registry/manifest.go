@@ -40,6 +40,7 @@ func (c *Client) read(ctx context.Context, ref name.Digest, platform v1.Platform
 	if err != nil {
 		return Image{}, err
 	}
+	c.cacheManifest(top)
 
 	switch {
 	case top.MediaType.IsImage():
@@ -103,6 +104,7 @@ func (c *Client) readIndex(ctx context.Context, ref name.Digest, index *v1.Index
 	if err != nil {
 		return Image{}, err
 	}
+	c.cacheManifest(manifest)
 	config, err := c.config(ctx, one, manifest.Manifest)
 	if err != nil {
 		return Image{}, err

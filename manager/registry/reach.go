@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 
+	"github.com/gitswarm/gitswarm/internal/util/dockerconfig"
 	"github.com/gitswarm/gitswarm/internal/util/netutil/retryafter"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -65,10 +66,12 @@ func (c *Client) access(ctx context.Context, repository name.Repository) (swarm.
 			return access, fmt.Errorf("read the credential for %s: %w", host, err)
 		}
 	}
-	if access.Password != "" {
-		return access, nil
+	found := dockerconfig.Credential{Username: access.Username, Password: access.Password}
+	if found.Password != "" {
+		found = c.credentials.current().Renew(ctx, host, found)
+	} else {
+		found = c.credentials.find(ctx, repository.Name())
 	}
-	found := c.credentials.find(ctx, repository.Name())
 	access.Username, access.Password = found.Username, found.Password
 	return access, nil
 }
@@ -85,7 +88,7 @@ func (c *Client) connect(host string, access swarm.RegistryAccess) (*connection,
 		inner, closing = &retryafter.Transport{Inner: trusting}, trusting.CloseIdleConnections
 	}
 	puller, err := remote.NewPuller(
-		remote.WithTransport(&guard{registry: host, inner: inner}),
+		remote.WithTransport(aliasing{&guard{registry: host, inner: inner}}),
 		remote.WithAuthFromKeychain(keychain{swarm.RegistryHost(host), access}),
 		remote.WithUserAgent("gitswarm"),
 		remote.WithRetryBackoff(remote.Backoff{Duration: 200 * time.Millisecond, Factor: 3, Steps: 2}),
@@ -185,7 +188,7 @@ func (c *Client) check(ctx context.Context, host string, access swarm.RegistryAc
 	if err != nil {
 		return err
 	}
-	through, err := transport.NewWithContext(ctx, target, credential, &guard{registry: target.RegistryStr(), inner: inner}, nil)
+	through, err := transport.NewWithContext(ctx, target, credential, aliasing{&guard{registry: target.RegistryStr(), inner: inner}}, nil)
 	if err != nil {
 		return err
 	}

@@ -66,6 +66,7 @@ type Client struct {
 	flights     singleflight.Group
 	images      *lru.Cache[string, Image] // by repository, digest and platform
 	tags        *lru.Cache[string, tag]   // by normalised name
+	manifests   *lru.Cache[swarm.Digest, []byte]
 
 	mu          sync.Mutex
 	connections map[string]*connection // by registry
@@ -107,6 +108,10 @@ func New(c Config) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create tag cache: %w", err)
 	}
+	manifests, err := lru.New[swarm.Digest, []byte](manifestsKept)
+	if err != nil {
+		return nil, fmt.Errorf("create manifest cache: %w", err)
+	}
 	if c.transport == nil {
 		c.transport = newTransport()
 	}
@@ -117,6 +122,7 @@ func New(c Config) (*Client, error) {
 		inner:       &retryafter.Transport{Inner: c.transport},
 		images:      images,
 		tags:        tags,
+		manifests:   manifests,
 		connections: map[string]*connection{},
 	}, nil
 }

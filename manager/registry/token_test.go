@@ -14,6 +14,8 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/empty"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
+
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 func TestExpiredTokenIsRenewed(t *testing.T) {
@@ -70,8 +72,9 @@ func TestCredentialHelper(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+	var stored swarm.RegistryAccess
 	resolve := func(helper, host string) error {
-		c := newClient(t, Config{CredentialsFile: configFile(t, fmt.Sprintf(`{"credHelpers": {%q: %q}}`, host, helper))})
+		c := newClient(t, Config{Known: knows(host, stored), CredentialsFile: configFile(t, fmt.Sprintf(`{"credHelpers": {%q: %q}}`, host, helper))})
 		_, err := c.Resolve(t.Context(), host+"/web:1", "linux/amd64")
 		return err
 	}
@@ -84,6 +87,12 @@ func TestCredentialHelper(t *testing.T) {
 	}
 	if err := resolve("absent", s.host()); err != nil {
 		t.Errorf("public image with a missing helper: %v", err)
+	}
+	for helper, password := range map[string]string{"test": "expired", "absent": "s3cret"} {
+		stored = swarm.RegistryAccess{Username: "AWS", Password: password}
+		if err := resolve(helper, private); err != nil {
+			t.Errorf("helper %s and stored password %s: %v", helper, password, err)
+		}
 	}
 }
 
@@ -108,5 +117,23 @@ func TestIndexEntryWithoutPlatformUsesConfig(t *testing.T) {
 		if err != nil || fmt.Sprintf("%v %s", got.Platforms, got.StopSignal) != test.want || string(got.Manifest) != digest.String() {
 			t.Errorf("%s: got %+v, %v; want %s", tag, got, err, test.want)
 		}
+	}
+}
+
+func TestAdviceForECRIsACredentialHelper(t *testing.T) {
+	c := newClient(t, Config{transport: challengeTransport{`Basic realm="x"`}})
+	if _, err := c.Resolve(t.Context(), "1.dkr.ecr.example/web:1", "linux/amd64"); !strings.Contains(fmt.Sprint(err), "ecr-login") {
+		t.Errorf("got %v, want the helper's name", err)
+	}
+}
+
+func TestResolveKeepsIndexAndManifest(t *testing.T) {
+	s, c := newServer(t), newClient(t, Config{})
+	push(t, s.host()+"/web:1", mutate.AppendManifests(empty.Index, mutate.IndexAddendum{
+		Add: image(t, "amd64", `{}`), Descriptor: v1.Descriptor{Platform: &v1.Platform{OS: "linux", Architecture: "amd64"}},
+	}))
+	found, err := c.Resolve(t.Context(), s.host()+"/web:1", "linux/amd64")
+	if got := len(c.Manifests(found.Manifest)); err != nil || got != 2 {
+		t.Errorf("got %d manifests, err = %v; want 2", got, err)
 	}
 }

@@ -1,10 +1,12 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/pulllimit"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -107,6 +109,9 @@ func (s Snapshot) problems(stacks []Stack) []Problem {
 func (p *Problem) complete() {
 	definition := p.Code.Definition()
 	p.ID, p.Kind, p.Severity = problemID(p.Code, p.Subject), definition.Kind, definition.Severity
+	if slices.Contains([]Code{codeCommitWaiting, codeBuildBlocked, codeTaskRejected}, p.Code) {
+		p.Command = cmp.Or(pulllimit.Command(p.Text), p.Command)
+	}
 	if p.Service != "" {
 		p.Stack = p.Service.Stack()
 	}

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 
 	"github.com/gitswarm/gitswarm/internal/util/dockerconfig"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // credentials finds user and password of HOST[/PATH] by the docker-style
@@ -28,4 +29,14 @@ func (s *imageStore) credentials(repository string) (user, password string, err 
 		s.config.Log.Warn("credential helper failed", "repository", repository, "err", err)
 	}
 	return found.Username, found.Password, nil
+}
+
+// renewLogin returns the cluster's login, or a credential helper's replacement for a short-lived one.
+func (s *imageStore) renewLogin(host string, access swarm.RegistryAccess) dockerconfig.Credential {
+	stored := dockerconfig.Credential{Username: access.Username, Password: access.Password}
+	config, err := dockerconfig.Read(s.config.CredentialsFile)
+	if err != nil { // a stored login needs no file
+		return stored
+	}
+	return config.Renew(context.Background(), host, stored)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/containerd/platforms"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"github.com/gitswarm/gitswarm/internal/pulllimit"
 	"github.com/gitswarm/gitswarm/nodeagent/internal/imagetransfer"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -107,6 +108,10 @@ func (s *imageStore) withSources(ctx context.Context, access func(context.Contex
 		sources.download = imagetransfer.NewDownload(s.transfers.connectPeer, request, &s.transfers.traffic)
 		s.transfers.downloads.Store(sources.download, request.Manifest)
 		err := pull(sources)
+		if request.Registry && rateLimited(err) {
+			pulled, _ := access(ctx).Pulled(name)
+			err = fmt.Errorf("%s: %w", pulllimit.Advice(swarm.RegistryOf(pulled)), err)
+		}
 		s.transfers.downloads.Delete(sources.download)
 		switch used, blocked := sources.download.Close(); {
 		case err == nil || ctx.Err() != nil:
@@ -142,7 +147,7 @@ func (s *imageSources) Resolve(ctx context.Context, _ string) (string, ocispec.D
 	blob := s.download.Open(ctx, swarm.ImageBlob{Digest: s.manifest}, nil)
 	defer blob.Close()
 	desc, err := readManifest(blob, s.manifest)
-	if !s.download.AtRegistry() {
+	if err == nil || !s.download.AtRegistry() {
 		return s.name, desc, err
 	}
 	registry, err := s.registry()

@@ -55,7 +55,8 @@ func (s *imageStore) resolver(access swarm.RegistryAccess, image string) (remote
 		case swarm.RegistryHost(host) != own:
 			return s.credentials(host)
 		case access.Password != "":
-			return access.Username, access.Password, nil
+			login := s.renewLogin(own, access)
+			return login.Username, login.Password, nil
 		}
 		repository, _, _ := strings.Cut(pulled, "@")
 		return s.credentials(repository)
@@ -72,6 +73,12 @@ func (s *imageStore) resolver(access swarm.RegistryAccess, image string) (remote
 			docker.WithClient(httpClient), docker.WithAuthorizer(authorizer), docker.WithPlainHTTP(plain)),
 	})
 	return renaming{Resolver: resolver, pulled: pulled}, nil
+}
+
+// rateLimited reports whether a pull has met the registry's rate limit.
+func rateLimited(err error) bool {
+	_, busy := errors.AsType[*retryafter.BusyError](err)
+	return busy || err != nil && strings.Contains(err.Error(), http.StatusText(http.StatusTooManyRequests))
 }
 
 // renaming is the Resolver of one image, which it asks for by another name.

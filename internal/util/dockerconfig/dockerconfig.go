@@ -160,6 +160,18 @@ func (f *File) Lookup(ctx context.Context, repository string) (Credential, error
 	return cmp.Or(result.credential, f.entry(repository)), result.err
 }
 
+// Renew replaces a login that expires within hours with one from the registry's credential helper,
+// if that has one. Amazon ECR and Google Artifact Registry have fixed user names for such logins.
+func (f *File) Renew(ctx context.Context, registry string, stored Credential) Credential {
+	if f == nil || stored.Username != "AWS" && stored.Username != "oauth2accesstoken" {
+		return stored
+	}
+	if _, err := f.Lookup(ctx, registry); err != nil { // HelperFailure reports it
+		return stored
+	}
+	return cmp.Or(f.result(swarm.RegistryHost(registry)).credential, stored)
+}
+
 // HelperFailure returns the error from the last run of the registry's credential helper. It returns
 // nil if config.json has an auths entry to fall back on.
 func (f *File) HelperFailure(registry string) error {

@@ -1,6 +1,7 @@
 package imagetransfer
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -21,6 +22,13 @@ var (
 	ErrNoPeer  = errors.New("no reachable node has the image")
 	ErrBlocked = errors.New("there is no direct connection to the node that has the image")
 )
+
+// NoPeerError is ErrNoPeer with the manifests that the leader has already read. A download uses
+// them, because registries count each request for one against their rate limit.
+type NoPeerError struct{ Manifests map[swarm.Digest][]byte }
+
+func (*NoPeerError) Error() string { return ErrNoPeer.Error() }
+func (*NoPeerError) Unwrap() error { return ErrNoPeer }
 
 // Request describes the peer that a download needs.
 type Request struct {
@@ -155,6 +163,8 @@ func (r *blobReader) readSource(p []byte) (n int, err error) {
 	if r.body == nil {
 		if r.peer, err = r.download.currentPeer(r.ctx); err == nil {
 			r.body, err = withStallTimeout(r.peer.open, stallTimeout)(r.ctx, r.blob.Digest, r.offset)
+		} else if none, ok := errors.AsType[*NoPeerError](err); ok && r.offset < int64(len(none.Manifests[r.blob.Digest])) {
+			r.body, err = io.NopCloser(bytes.NewReader(none.Manifests[r.blob.Digest][r.offset:])), nil
 		} else if r.registry != nil {
 			r.body, err = withStallTimeout(r.registry, registryStallTimeout)(r.ctx, r.blob.Digest, r.offset)
 		}
