@@ -76,7 +76,7 @@ func (s *step) compareResponses(sv *service, before swarm.Responses, now observa
 		found.evidence = fmt.Sprintf("%d of %d requests failed, against %d of %d before the change",
 			now.Visitors.Failed, now.Visitors.Requests, before.Visitors.Failed, before.Visitors.Requests)
 	}
-	if found.text == "" && (found.evidence != "" || age < found.warmUp+evidenceTimeout) {
+	if found.text == "" && (found.evidence != "" || now.Ongoing && age < found.warmUp+evidenceTimeout) {
 		found.text = "more of them fail than before"
 	}
 	return found
@@ -133,7 +133,7 @@ func changesPort(sv *service) bool {
 // expectsVisitors reports whether it is worth waiting for requests to URLs other than the root.
 func expectsVisitors(sv *service, before swarm.Responses, now observation.Result) bool {
 	wait := min(visitorWait, sv.policy().Monitor) - analysisInterval // so that it ends within the monitor period
-	return before.Visitors.Requests >= expectedRequests && now.Visitors.Requests < expectedRequests && now.At.Sub(now.Began) < wait
+	return before.Visitors.Requests >= expectedRequests && now.Visitors.Requests < expectedRequests && now.At.Sub(now.CountedFrom) < wait
 }
 
 func errorRate(c swarm.ResponseCounts) float64 {

@@ -136,7 +136,7 @@ func (s *judgement) observed(watch swarm.ResponseWatch) (observation.Result, boo
 		result = observation.Result{Began: s.now}
 	}
 	delay := resultPoll
-	if result.At.IsZero() {
+	if result.At.IsZero() || slices.ContainsFunc(result.Roots, swarm.RootResponse.Unavailable) {
 		delay = min(max(s.now.Sub(result.Began)/2, minResultPoll), resultPoll)
 	}
 	s.ask(s.now.Add(delay))
@@ -213,7 +213,7 @@ func (s *step) verifyService(sv *service, v *swarm.Verification, d deployment) {
 	switch {
 	case !ok, found.text == "" && old == nil && expectsVisitors(sv, v.Before, result):
 	case found.text == "":
-		v.Served, v.FailingSince = true, time.Time{}
+		v.Served, v.FailingSince = s.view.Healthy == nil, time.Time{} // only a first `up` reads it, and it costs a Raft entry
 		return
 	case v.FailingSince.Before(result.Began):
 		v.FailingSince, pending.why = result.At, found.text

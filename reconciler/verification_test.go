@@ -14,7 +14,10 @@ import (
 // site plays the leader's observer for a fake cluster, once a second.
 type site struct {
 	*cluster
-	watches []swarm.ResponseWatch
+	watches     []swarm.ResponseWatch
+	lastFailure time.Time
+
+	quietAfterFailure bool // no more visitors come
 
 	// root and visit return the status of a request. bad is for how long a bad version has served, or negative.
 	root, visit func(bad time.Duration) int
@@ -62,18 +65,22 @@ func (s *site) tick() {
 	for _, w := range s.watches {
 		r := s.responses[w.Service]
 		if r.Key != w.Key {
-			r = observation.Result{Key: w.Key, Began: s.now}
+			r = observation.Result{Key: w.Key, Began: s.now, CountedFrom: s.now}
 		}
 		r.At, r.Roots = s.now, []swarm.RootResponse{{Route: w.Service, URL: "shop/", Status: s.root(s.badFor(w.Task))}}
 		if w.OldTask != "" {
 			r.OldRoots = []swarm.RootResponse{{Route: w.Service, URL: "shop/", Status: s.root(s.badFor(w.OldTask))}}
 		}
-		for range number(s.visit != nil) * (5 + 95*number(w.Baseline)) {
+		for range number(s.visit != nil && (!s.quietAfterFailure || s.lastFailure.IsZero())) * (5 + 95*number(w.Baseline)) {
 			request := swarm.ResponseCounts{Requests: 1, Failed: number(s.visit(s.badFor(w.Task)) >= 500)}
+			if request.Failed > 0 {
+				s.lastFailure = s.now
+			}
 			if r.Visitors = r.Visitors.Plus(request); s.now.Sub(r.Began) > w.WarmUp {
 				r.Warm = r.Warm.Plus(request)
 			}
 		}
+		r.Ongoing = s.now.Sub(s.lastFailure) < observation.OngoingWindow
 		results[w.Service] = r
 	}
 	s.responses = results
@@ -207,6 +214,22 @@ func TestBackgroundErrorsCauseNoRollback(t *testing.T) {
 				t.Fatalf("at an error rate of %v: %s: %s", rate, r.Phase, r.Why)
 			}
 		}
+	}
+}
+
+func TestFewFailedRequestsHoldARolloutOnlyBriefly(t *testing.T) {
+	s := newSite()
+	s.deploy(t, "web port=80", time.Hour)
+	s.visit = func(bad time.Duration) int {
+		if bad < 0 {
+			return 200
+		}
+		s.visit = func(time.Duration) int { return 200 }
+		return 500
+	}
+	s.quietAfterFailure = true
+	if r := s.deploy(t, "web port=80 env=bad", time.Hour); r.Phase != swarm.PhaseHealthy || r.Over.Sub(r.Began) > 20*time.Second {
+		t.Errorf("want it to go on once the failures have ended:\n%s", &s.out)
 	}
 }
 

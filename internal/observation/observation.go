@@ -13,6 +13,9 @@ import (
 // MaxWindow is the age of the oldest requests that nodes count.
 const MaxWindow = 5 * time.Minute
 
+// OngoingWindow is how long failures count as ongoing after the last one.
+const OngoingWindow = 15 * time.Second
+
 // Query asks one node about one service. It uses ages, so that clocks need not agree.
 type Query struct {
 	Service    swarm.ServiceID `cbor:"1,keyasint,omitempty"`
@@ -33,6 +36,8 @@ type Report struct {
 
 	Roots    []swarm.RootResponse `cbor:"3,keyasint,omitempty"`
 	OldRoots []swarm.RootResponse `cbor:"4,keyasint,omitempty"` // of OldTask; requested only if one of Roots has failed
+
+	Ongoing bool `cbor:"5,keyasint,omitempty"` // one of Visitors has failed within OngoingWindow
 }
 
 // Result is what the leader knows about a swarm.ResponseWatch.
@@ -41,6 +46,9 @@ type Result struct {
 	Began time.Time
 	At    time.Time // when Report was requested; zero until there is one
 	Report
+
+	// CountedFrom is when the roots began to work. Visitors' earlier requests met an application that was starting.
+	CountedFrom time.Time
 }
 
 // DigestOf identifies the routes of a service, whether or not their encrypted steps have been filled in.

@@ -39,6 +39,7 @@ func (s *streams) Observe(ctx context.Context, q observation.Query, attempt int)
 	for _, r := range queryNodes(nodes, func(swarm.Node) bool { return true }, ask) {
 		if r.err == nil {
 			sum.Visitors, sum.Warm = sum.Visitors.Plus(r.value.Visitors), sum.Warm.Plus(r.value.Warm)
+			sum.Ongoing = sum.Ongoing || r.value.Ongoing
 		}
 		if r.node != requester {
 			continue

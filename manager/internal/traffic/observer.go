@@ -2,6 +2,7 @@ package traffic
 
 import (
 	"context"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -19,9 +20,10 @@ const (
 	// If no node responds for this long, the result is empty, so that rollouts do not depend on the proxies.
 	silenceTimeout = 30 * time.Second
 
-	retryDelay  = 200 * time.Millisecond
-	minInterval = time.Second
-	maxInterval = 10 * time.Second
+	retryDelay      = 200 * time.Millisecond
+	minInterval     = 50 * time.Millisecond
+	failingInterval = time.Second
+	maxInterval     = 10 * time.Second
 )
 
 // Responder asks the nodes how a service responds. attempt counts the failures in a row.
@@ -103,35 +105,60 @@ func (o *Observer) Close() {
 
 func (o *Observer) run(ctx context.Context, stack swarm.StackName, w *watch) {
 	began := time.Now()
-	for attempt, heard := 0, began; ctx.Err() == nil; {
+	countFrom, fewestFailing := began, math.MaxInt
+	for ctx.Err() == nil {
+		want, at, report := o.ask(ctx, stack, w, began, countFrom)
+		failing := 0
+		for _, root := range report.Roots {
+			if root.Failed() {
+				failing++
+			}
+		}
 		o.mu.Lock()
-		want, at := w.ResponseWatch, o.now()
-		o.mu.Unlock()
-		age, patience := time.Since(began), silenceTimeout
-		q := observation.Query{
-			Service: swarm.NewServiceID(stack, want.Service), Task: want.Task, OldTask: want.OldTask,
-			Window: age, WarmWindow: age - want.WarmUp, Timeout: rootTimeout,
+		if failing < fewestFailing && !want.Baseline { // so a root that fails now and then does not reset the counts
+			countFrom, fewestFailing, w.result.CountedFrom = time.Now(), failing, o.now()
+			report = observation.Report{Roots: report.Roots, OldRoots: report.OldRoots}
 		}
-		if want.Baseline {
-			q.Window, q.WarmWindow, q.Timeout, patience = observation.MaxWindow, 0, baselineTimeout, baselineTimeout
-		}
-		report, err := o.nodes.Observe(ctx, q, attempt)
-		if err != nil && time.Since(heard) < patience {
-			attempt++
-			_ = sleep.For(ctx, retryDelay)
-			continue
-		}
-		attempt, heard = 0, time.Now()
-		o.mu.Lock()
 		w.result.At, w.result.Report = at, report
 		o.mu.Unlock()
 		if want.Baseline {
 			return
 		}
-		interval := minInterval
-		if report.Visitors.Failed == 0 && !slices.ContainsFunc(report.Roots, swarm.RootResponse.Failed) {
-			interval = min(max(age/10, minInterval), maxInterval)
-		}
-		_ = sleep.For(ctx, interval)
+		_ = sleep.For(ctx, nextInterval(report, time.Since(began)))
 	}
+}
+
+// ask returns the next report, with what was asked and when. The report is empty if the nodes stay silent.
+func (o *Observer) ask(
+	ctx context.Context, stack swarm.StackName, w *watch, began, countFrom time.Time,
+) (want swarm.ResponseWatch, at time.Time, _ observation.Report) {
+	first := time.Now()
+	for attempt := 0; ; attempt++ {
+		o.mu.Lock()
+		want, at = w.ResponseWatch, o.now()
+		o.mu.Unlock()
+		window, patience := time.Since(countFrom), silenceTimeout
+		q := observation.Query{
+			Service: swarm.NewServiceID(stack, want.Service), Task: want.Task, OldTask: want.OldTask,
+			Window: window, WarmWindow: min(window, time.Since(began)-want.WarmUp), Timeout: rootTimeout,
+		}
+		if want.Baseline {
+			q.Window, q.WarmWindow, q.Timeout, patience = observation.MaxWindow, 0, baselineTimeout, baselineTimeout
+		}
+		report, err := o.nodes.Observe(ctx, q, attempt)
+		if err == nil || time.Since(first) >= patience || sleep.For(ctx, retryDelay) != nil {
+			return want, at, report
+		}
+	}
+}
+
+// nextInterval is short while an application may be about to listen, because the rollout waits for that.
+func nextInterval(report observation.Report, age time.Duration) time.Duration {
+	switch {
+	case slices.ContainsFunc(report.Roots, swarm.RootResponse.Unavailable):
+		return min(max(age/4, minInterval), failingInterval)
+	case report.Ongoing || slices.ContainsFunc(report.Roots, swarm.RootResponse.Failed):
+		return failingInterval
+	}
+	return min(max(age/10, failingInterval), maxInterval)
 }

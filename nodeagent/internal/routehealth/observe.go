@@ -26,7 +26,8 @@ func (m *Monitor) Observe(ctx context.Context, q *observation.Query) (*observati
 	if m.proxy == nil {
 		return report, nil
 	}
-	report.Visitors, report.Warm = m.count(q.Service, q.Window), m.count(q.Service, q.WarmWindow)
+	report.Visitors, report.Ongoing = m.count(q.Service, q.Window)
+	report.Warm, _ = m.count(q.Service, q.WarmWindow)
 	if q.Task == "" {
 		return report, nil
 	}
@@ -48,15 +49,16 @@ func (m *Monitor) Observe(ctx context.Context, q *observation.Query) (*observati
 	return report, nil
 }
 
-func (m *Monitor) count(service swarm.ServiceID, window time.Duration) (sum swarm.ResponseCounts) {
+func (m *Monitor) count(service swarm.ServiceID, window time.Duration) (sum swarm.ResponseCounts, ongoing bool) {
 	if window <= 0 {
-		return sum
+		return sum, false
 	}
 	summaries, _ := m.proxy.Outcomes(service, window) // a proxy that restarts has lost its samples
 	for _, summary := range summaries {
 		sum = sum.Plus(summary.Counts)
+		ongoing = ongoing || time.Since(summary.LastFailure) < observation.OngoingWindow
 	}
-	return sum
+	return sum, ongoing
 }
 
 // awaitService returns the service once the node knows what the leader asks about.
