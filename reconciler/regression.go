@@ -104,16 +104,20 @@ func (s *situation) mayRollBack() bool {
 }
 
 // warmUp returns for how long a service may respond with errors. An application that is unavailable may still be
-// starting, and a new image may be migrating data, which a rollback must not interrupt.
+// starting, and a new image may be migrating data, which a rollback must not interrupt. While a database does so,
+// its clients respond with any error.
 func (s *situation) warmUp(sv *service, unavailable bool) time.Duration {
 	newImage := func(other *service) bool {
 		return other.changed() && !other.back && !other.ends && (other.from == nil || other.from.Task.Manifest != other.to.Task.Manifest)
+	}
+	newDatabase := func(other *service) bool {
+		return newImage(other) && other != sv && mountsVolume(other.to) && len(other.to.Routes) == 0 && other.to.Task.Health == nil
 	}
 	allowed := defaultWarmUp
 	switch starting := unavailable && !changesPort(sv); {
 	case !slices.ContainsFunc(s.services, func(other *service) bool { return other.changed() || other.to == nil }):
 		return routeWarmUp
-	case unavailable && slices.ContainsFunc(s.services, newImage):
+	case unavailable && slices.ContainsFunc(s.services, newImage), s.view.Healthy != nil && slices.ContainsFunc(s.services, newDatabase):
 		return deadline(sv)
 	case starting:
 		allowed = unavailableWarmUp

@@ -124,11 +124,15 @@ func TestReleaseIsComparedWithTheServiceBeforeIt(t *testing.T) {
 		"a wrong port":                   {to: "web image=web:1 port=81", root: fails(502, forever), seconds: 5},
 		"a rename":                       {to: "app image=web:1 port=80 env=bad", root: fails(500, forever), seconds: 30},
 		"a change to the database":       {from: web + "\ndb group=data", to: web + "\ndb group=data env=bad", root: fails(500, forever), seconds: 30},
-		"it failed before":               {root: always(500), visit: always(500), want: swarm.PhaseHealthy, seconds: 30},
-		"opted out":                      {to: web + "env=bad rollback_on_errors=false", root: fails(500, forever), want: swarm.PhaseHealthy, seconds: 5},
-		"continue":                       {to: web + "env=bad on_failure=continue", root: fails(500, forever), want: swarm.PhaseHealthy, seconds: 30, why: "tolerated"},
-		"old replicas stay":              {from: web + "replicas=3", to: web + "replicas=3 env=bad", root: fails(500, forever), seconds: 30, why: "on the old version"},
-		"start-first":                    {to: web + "env=bad order=start-first", root: fails(500, forever), seconds: 30, why: "on the old version"},
+		"a new database image migrates": {
+			from: web + "\ndb image=db:1 volume=data", to: web + "\ndb image=db:2 volume=data env=bad",
+			root: fails(500, 3*time.Minute), want: swarm.PhaseHealthy, seconds: 180,
+		},
+		"it failed before":  {root: always(500), visit: always(500), want: swarm.PhaseHealthy, seconds: 30},
+		"opted out":         {to: web + "env=bad rollback_on_errors=false", root: fails(500, forever), want: swarm.PhaseHealthy, seconds: 5},
+		"continue":          {to: web + "env=bad on_failure=continue", root: fails(500, forever), want: swarm.PhaseHealthy, seconds: 30, why: "tolerated"},
+		"old replicas stay": {from: web + "replicas=3", to: web + "replicas=3 env=bad", root: fails(500, forever), seconds: 30, why: "on the old version"},
+		"start-first":       {to: web + "env=bad order=start-first", root: fails(500, forever), seconds: 30, why: "on the old version"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newSite()
