@@ -175,7 +175,7 @@ type pendingVerification struct {
 	keepsOld bool   // the replicas of the previous version stay meanwhile
 }
 
-// verify advances the verifications. During a rollback, it checks that those which have failed recover.
+// verify advances the verifications. During a rollback, whatever its reason, it checks that the routes work again.
 func (s *step) verify() {
 	if len(s.rollout.Verifications) == 0 || s.view.Responses == nil {
 		return
@@ -186,11 +186,15 @@ func (s *step) verify() {
 		if v == nil || sv.want == nil || v.Persists {
 			continue
 		}
-		checksRecovery := v.Failure != "" && !s.rollout.Turned.IsZero()
+		checksRecovery := v.Failure != "" && !s.rollout.Turned.IsZero() || sv.back && hadWorkingRoot(v)
 		if checksRecovery || v.Failure == "" && !sv.back && s.needsVerification(sv) {
 			s.verifyService(sv, v, d)
 		}
 	}
+}
+
+func hadWorkingRoot(v *swarm.Verification) bool {
+	return slices.ContainsFunc(v.Before.Roots, func(root swarm.RootResponse) bool { return !root.Failed() })
 }
 
 func (s *step) verifyService(sv *service, v *swarm.Verification, d deployment) {
@@ -219,7 +223,7 @@ func (s *step) verifyService(sv *service, v *swarm.Verification, d deployment) {
 		v.FailingSince, pending.why = result.At, found.text
 	case found.evidence == "" || d.starting || s.view.Unreachable[current.Node] || result.At.Sub(v.FailingSince) < minFailing:
 		pending.why = found.text
-	case v.Failure == "":
+	case v.Failure == "" && !sv.back:
 		v.Failure, v.FailingSince = found.evidence, time.Time{}
 		return
 	default:
@@ -291,7 +295,7 @@ func persists(v swarm.Verification) bool { return v.Persists }
 // judged then.
 func (s *situation) stillFails() bool {
 	return slices.ContainsFunc(s.rollout.Verifications, func(v swarm.Verification) bool {
-		return v.Failure != "" && s.reportedFailing(v.Service)
+		return (v.Failure != "" || v.Persists) && s.reportedFailing(v.Service)
 	})
 }
 

@@ -179,6 +179,23 @@ func TestCommitIsRetriedWhenAnOutageThatRolledItBackEnds(t *testing.T) {
 	}
 }
 
+func TestRollbackAfterACrashIsVerifiedToo(t *testing.T) {
+	for outage, wantQuarantine := range map[time.Duration]bool{20 * time.Second: true, forever: false} {
+		s := newSite()
+		s.deploy(t, "web port=80", time.Hour)
+		s.acts = append(s.acts, parseAct(t, "web:2: dies after 2s exit 3"))
+		s.root = func(time.Duration) int {
+			turned := s.record.Rollout.Turned
+			return 200 + 300*number(!turned.IsZero() && s.now.Sub(turned) < outage)
+		}
+		r := s.deploy(t, "web port=80 image=web:2", time.Hour)
+		quarantined, blamed := len(s.record.Quarantine) > 0, !strings.Contains(r.Why, "the cause is elsewhere")
+		if r.Phase != swarm.PhaseRolledBack || r.Over.Sub(r.Turned) < 20*time.Second || quarantined != wantQuarantine || blamed != quarantined {
+			t.Errorf("with errors for %s after the rollback, want quarantine = %t:\n%s", outage, wantQuarantine, &s.out)
+		}
+	}
+}
+
 func TestSecondBadCommitIsComparedWithTheLastGoodOne(t *testing.T) {
 	s := newSite()
 	s.root = fails(500, forever)
