@@ -114,9 +114,23 @@ func TestFailingRootIsReportedUntilItWorks(t *testing.T) {
 	})
 }
 
+func TestOneFailureOnAQuietSiteIsCheckedAgainstTheRoot(t *testing.T) {
+	withNode(t, func(t *testing.T, n *node) {
+		n.visit(100, "/broken", 500)
+		n.expect(t, time.Minute, false)
+		if requests := n.requests.Load(); requests > 10 {
+			t.Errorf("a scanner caused %d requests for the root in 100 seconds", requests)
+		}
+		n.root.Store(500)
+		n.visit(1, "/cart", 500)
+		n.expect(t, 20*time.Second, true)
+	})
+}
+
 func TestOccasionalErrorsCauseNoReportAndNoRequest(t *testing.T) {
 	withNode(t, func(t *testing.T, n *node) {
 		random := rand.New(rand.NewPCG(1, 2))
+		n.visit(fewRequests, "/", 200)
 		for range 20000 {
 			status := 200
 			if random.IntN(50) == 0 {
@@ -124,7 +138,7 @@ func TestOccasionalErrorsCauseNoReportAndNoRequest(t *testing.T) {
 			}
 			n.visit(1, "/", status)
 		}
-		n.visit(300, "/broken", 500)
+		n.visit(200, "/broken", 500)
 		if n.reported.Load() != 0 || n.requests.Load() != 0 {
 			t.Errorf("%d reports and %d requests, want none", n.reported.Load(), n.requests.Load())
 		}

@@ -18,6 +18,9 @@ const (
 	minFailures = 6
 	minPercent  = 6
 
+	// With fewer recent requests, it would take visitors too long to show an outage, so the root is requested.
+	fewRequests = 30
+
 	percentStep     = 10          // a smaller change of the rate is not reported
 	percentInterval = time.Minute // between two reports of the rate
 )
@@ -34,6 +37,7 @@ type watch struct {
 	root       swarm.RootResponse // zero unless it fails
 	requested  time.Time          // when root was last checked
 	requesting bool
+	confirm    bool // the first failure is all that there is to go on
 }
 
 // update applies the proxy's latest summary, and reports whether the route must still be watched.
@@ -45,6 +49,7 @@ func (w *watch) update(summary outcomes.Summary, now time.Time) bool {
 	}
 	excess := 100*(counts.Failed-summary.Repeated-margin) - minPercent*counts.Requests
 	visitorsFail := excess > 0 && now.Sub(summary.LastFailure) < expireAfter
+	w.confirm = counts.Requests < fewRequests && w.requested.IsZero()
 
 	first, last := summary.FirstFailure, summary.LastFailure
 	switch {
@@ -52,8 +57,12 @@ func (w *watch) update(summary outcomes.Summary, now time.Time) bool {
 		if last = w.requested; !visitorsFail {
 			first = last
 		}
-	case !visitorsFail:
-		return w.reported && now.Sub(w.evidence) < clearAfter
+	case visitorsFail:
+	case w.reported:
+		return now.Sub(w.evidence) < clearAfter
+	default: // the watch stays for a while, which limits how often failures cause a request
+		w.since, w.percent = time.Time{}, 0
+		return w.confirm || now.Sub(w.requested) < maxRootDelay
 	}
 	w.since, w.evidence = cmp.Or(w.since, first.UTC().Round(time.Second)), now
 
@@ -70,7 +79,7 @@ func (w *watch) update(summary outcomes.Summary, now time.Time) bool {
 
 // wantsRoot reports whether to request the root again. changed is when the stack last changed.
 func (w *watch) wantsRoot(changed, now time.Time) bool {
-	if w.requesting || !w.reported && !w.root.Failed() {
+	if w.requesting || !w.reported && !w.root.Failed() && !w.confirm {
 		return false
 	}
 	delay := min(now.Sub(w.since), now.Sub(changed)) / 10
