@@ -45,8 +45,11 @@ func (*Client) RequestRoot(ctx context.Context, route swarm.Route, address strin
 		}
 		root.Status = status
 		next, err := target.Parse(location)
-		if status/100 != 3 || err != nil || next.Hostname() != target.Hostname() || *next == *target {
+		if status/100 != 3 || err != nil || *next == *target {
 			break
+		}
+		if host := next.Hostname(); host != target.Hostname() && !slices.Contains(route.Rule.Hosts(), host) {
+			break // a catch-all rule would match another site too
 		}
 		target, x = next, forwardedRequest(route, next)
 	}

@@ -27,6 +27,7 @@ func TestRootIsRequestedAsTheProxyWouldForwardIt(t *testing.T) {
 	}
 	for want, route := range map[string]swarm.Route{
 		"wiki.test/ returns 500":    {Rule: hosts("wiki.test")},
+		"login.test/ returns 500":   {Rule: hosts("login.test", "other.test")},
 		"login.test/ returns 302":   {Rule: hosts("login.test")},
 		"shop.test/api returns 200": {Rule: shopWith(swarm.MatchPrefix, "/api"), Steps: []swarm.RouteStep{{Path: &swarm.PathStep{Strip: []string{"/api"}}}}},
 		"shop.test/ returns 200": {
