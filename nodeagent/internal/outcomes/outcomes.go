@@ -49,7 +49,7 @@ type sample struct {
 
 // Recorder holds the sample of one route. The zero value is ready for use.
 type Recorder struct {
-	quota [clientBuckets]atomic.Int64 // Unix seconds times maxPerSecond, plus the samples taken in that second
+	quota [clientBuckets]atomic.Int64 // Unix seconds times (maxPerSecond+1), plus the samples taken in that second
 
 	mu      sync.Mutex
 	samples []sample // a ring
@@ -61,13 +61,14 @@ type Recorder struct {
 
 // Wants reports whether to Add a request. It does not depend on the outcome, so the sample is unbiased.
 func (r *Recorder) Wants(client netip.Addr, start time.Time) bool {
-	quota, first := &r.quota[hashClient(client)%clientBuckets], start.Unix()*maxPerSecond
+	const perSecond, slowest = maxPerSecond + 1, 60 // seconds; a quota further ahead means that the clock was set back
+	quota, first := &r.quota[hashClient(client)%clientBuckets], start.Unix()*perSecond
 	used := quota.Load()
-	if used == first+maxPerSecond {
-		return false
-	}
-	if used < first || used > first+maxPerSecond {
+	if used < first || used > first+slowest*perSecond { // otherwise, a slow request uses the quota of a later second
 		used = first
+	}
+	if used%perSecond == maxPerSecond {
+		return false
 	}
 	quota.Store(used + 1) // a lost update only admits one more
 	return true

@@ -56,7 +56,8 @@ func TestOneClientHasALimitedShareOfTheSample(t *testing.T) {
 	wanted := 0
 	for i := range 3000 {
 		client := netip.AddrFrom16([16]byte{0: 0x20, 1: 1, 15: byte(i)})
-		if r.Wants(client, time.UnixMilli(1e12+int64(i))) {
+		slowness := int64(i % 2 * 5000)
+		if r.Wants(client, time.UnixMilli(1e12+int64(i)-slowness)) {
 			wanted++
 		}
 	}
