@@ -19,10 +19,12 @@ const (
 
 // rollsBackOnErrors reports whether failed requests can fail the service's rollout.
 func (s *situation) rollsBackOnErrors(def *swarm.Service) bool {
-	switch {
-	case len(s.view.Settings.Routes(def.Routes)) == 0:
-		return false
-	case def.RollbackOnErrors != nil:
+	return len(s.view.Settings.Routes(def.Routes)) > 0 && s.judgesResponses(def)
+}
+
+// judgesResponses returns the service's rollback_on_errors, or its default.
+func (s *situation) judgesResponses(def *swarm.Service) bool {
+	if def.RollbackOnErrors != nil {
 		return *def.RollbackOnErrors
 	}
 	return s.view.Settings.RollbackOnErrors || def.Canary.Weight > 0

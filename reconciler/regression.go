@@ -127,11 +127,26 @@ func (s *situation) warmUp(sv *service, unavailable bool) time.Duration {
 	return min(max(allowed, sv.policy().Monitor), deadline(sv))
 }
 
-// changesPort reports whether the rollout sends requests to a port that no route has used before.
+// changesPort reports whether the rollout sends requests to a port that nothing has used before.
 func changesPort(sv *service) bool {
-	return sv.from != nil && !sv.back && slices.ContainsFunc(sv.want.Routes, func(route swarm.Route) bool {
-		return !slices.ContainsFunc(sv.from.Routes, func(old swarm.Route) bool { return old.Port == route.Port })
-	})
+	if sv.from == nil || sv.back {
+		return false
+	}
+	before := targetPorts(sv.from)
+	return slices.ContainsFunc(targetPorts(sv.want), func(port uint16) bool { return !slices.Contains(before, port) })
+}
+
+// targetPorts returns the container's ports that routes lead to, or else those that are published.
+func targetPorts(def *swarm.Service) (ports []uint16) {
+	for _, route := range def.Routes {
+		ports = append(ports, route.Port)
+	}
+	if len(ports) == 0 {
+		for _, port := range def.Ports {
+			ports = append(ports, port.Target)
+		}
+	}
+	return ports
 }
 
 // expectsVisitors reports whether it is worth waiting for requests to URLs other than the root.

@@ -12,7 +12,7 @@ import (
 )
 
 // A verification compares what a service's routes respond with what they responded before the rollout. Every
-// service with routes has one, because a change to its database or backend can break it too. This file decides
+// service with routes or a web port has one, because a change to its database or backend can break it too. This file decides
 // what is observed and what the rollout does about it; regression.go judges the observations.
 
 const (
@@ -40,7 +40,7 @@ func affectsResponses(sv *service) bool {
 	if sv.from == nil || sv.to == nil {
 		return sv.from != sv.to
 	}
-	return sv.changed() || changesRoutes(sv) || !reflect.DeepEqual(sv.from.Callers, sv.to.Callers)
+	return sv.changed() || changesRoutes(sv) || !slices.Equal(sv.from.Ports, sv.to.Ports) || !reflect.DeepEqual(sv.from.Callers, sv.to.Callers)
 }
 
 func changesRoutes(sv *service) bool {
@@ -48,8 +48,16 @@ func changesRoutes(sv *service) bool {
 }
 
 func (s *situation) needsVerification(sv *service) bool {
-	return sv.to != nil && !sv.ends && len(sv.replicas) > 0 && s.rollsBackOnErrors(sv.to) &&
-		slices.ContainsFunc(s.view.Settings.Routes(sv.to.Routes), observation.Forwards)
+	return sv.to != nil && !sv.ends && len(sv.replicas) > 0 && s.judgesResponses(sv.to) && (s.forwards(sv.to) || keepsWebPort(sv))
+}
+
+func (s *situation) forwards(def *swarm.Service) bool {
+	return slices.ContainsFunc(s.view.Settings.Routes(def.Routes), observation.Forwards)
+}
+
+// keepsWebPort reports whether a published port may have served HTTP before the rollout, and may do so afterwards.
+func keepsWebPort(sv *service) bool {
+	return sv.from != nil && slices.ContainsFunc(sv.from.Ports, observation.IsWebPort) && len(sv.to.Ports) > 0
 }
 
 // startVerifications records the baselines of a rollout that has not changed anything yet. It reports whether it
@@ -97,6 +105,9 @@ func (s *step) isRelease() bool {
 
 // baselineTask returns a task that has served the service's routes so far, perhaps under another name, or nil.
 func (s *situation) baselineTask(sv *service) *task {
+	if !s.forwards(sv.to) {
+		return servingTask(sv, func(t *task) bool { return t.Spec == sv.from.Spec })
+	}
 	takenOver := func(old swarm.Route) bool {
 		return slices.ContainsFunc(sv.to.Routes, func(r swarm.Route) bool { return reflect.DeepEqual(r.Rule, old.Rule) })
 	}
@@ -200,7 +211,9 @@ func hadWorkingRoot(v *swarm.Verification) bool {
 func (s *step) verifyService(sv *service, v *swarm.Verification, d deployment) {
 	current := servingTask(sv, func(t *task) bool { return t.Spec == sv.want.Spec })
 	old := servingTask(sv, func(t *task) bool { return t.Spec != sv.want.Spec })
-	if current == nil || old == nil && (d.starting || s.wasCompared(sv)) || old != nil && (sv.back || !s.isRelease()) {
+	routed := s.forwards(sv.want) // a published port cannot tell versions apart, and may not speak HTTP
+	canJudge := old == nil && !d.starting && !s.wasCompared(sv) || old != nil && routed && !sv.back && s.isRelease()
+	if current == nil || !canJudge || !routed && !hadWorkingRoot(v) {
 		v.FailingSince = time.Time{}
 		return
 	}

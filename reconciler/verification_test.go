@@ -128,11 +128,13 @@ func TestReleaseIsComparedWithTheServiceBeforeIt(t *testing.T) {
 			from: web + "\ndb image=db:1 volume=data", to: web + "\ndb image=db:2 volume=data env=bad",
 			root: fails(500, 3*time.Minute), want: swarm.PhaseHealthy, seconds: 180,
 		},
-		"it failed before":  {root: always(500), visit: always(500), want: swarm.PhaseHealthy, seconds: 30},
-		"opted out":         {to: web + "env=bad rollback_on_errors=false", root: fails(500, forever), want: swarm.PhaseHealthy, seconds: 5},
-		"continue":          {to: web + "env=bad on_failure=continue", root: fails(500, forever), want: swarm.PhaseHealthy, seconds: 30, why: "tolerated"},
-		"old replicas stay": {from: web + "replicas=3", to: web + "replicas=3 env=bad", root: fails(500, forever), seconds: 30, why: "on the old version"},
-		"start-first":       {to: web + "env=bad order=start-first", root: fails(500, forever), seconds: 30, why: "on the old version"},
+		"a published port":    {from: "web publish=80", to: "web publish=80 env=bad", root: fails(500, forever), seconds: 30, why: "before the change"},
+		"a port without HTTP": {from: "web publish=80", to: "web publish=80 env=bad", root: always(502), want: swarm.PhaseHealthy, seconds: 5},
+		"it failed before":    {root: always(500), visit: always(500), want: swarm.PhaseHealthy, seconds: 30},
+		"opted out":           {to: web + "env=bad rollback_on_errors=false", root: fails(500, forever), want: swarm.PhaseHealthy, seconds: 5},
+		"continue":            {to: web + "env=bad on_failure=continue", root: fails(500, forever), want: swarm.PhaseHealthy, seconds: 30, why: "tolerated"},
+		"old replicas stay":   {from: web + "replicas=3", to: web + "replicas=3 env=bad", root: fails(500, forever), seconds: 30, why: "on the old version"},
+		"start-first":         {to: web + "env=bad order=start-first", root: fails(500, forever), seconds: 30, why: "on the old version"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newSite()

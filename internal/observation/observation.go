@@ -3,6 +3,7 @@
 package observation
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -27,6 +28,7 @@ type Query struct {
 	OldTask swarm.TaskID  `cbor:"5,keyasint,omitempty"`
 	Routes  swarm.Digest  `cbor:"6,keyasint,omitempty"`
 	Timeout time.Duration `cbor:"7,keyasint,omitempty"` // of the requests for the roots
+	Ports   []swarm.Port  `cbor:"8,keyasint,omitempty"` // like Routes, for a service that has none
 }
 
 // Report is the response to a Query, or the sum of several.
@@ -68,8 +70,19 @@ func Forwards(route swarm.Route) bool {
 	return route.Port != 0 && route.Closed == "" && !route.Maintenance.Enabled && (route.Plain || route.TLS)
 }
 
-// CanObserve reports whether a node serves routes and understands a Query.
+// OnLoopback reports whether a node can send a plain request to a published port at 127.0.0.1.
+func OnLoopback(port swarm.Port) bool {
+	return cmp.Or(port.Protocol, swarm.TCP) == swarm.TCP && !port.Host && !port.ProxyHeader &&
+		slices.Contains([]string{"", "0.0.0.0", "127.0.0.1"}, port.Address)
+}
+
+// IsWebPort reports whether a published port leads to one that usually serves HTTP. Other ports get no request,
+// because a database may take it for an attack.
+func IsWebPort(port swarm.Port) bool {
+	return OnLoopback(port) && slices.Contains([]uint16{80, 3000, 4000, 5000, 8000, 8080}, port.Target)
+}
+
+// CanObserve reports whether a node is up and understands a Query.
 func CanObserve(node swarm.Node) bool {
-	d := node.Description
-	return node.State != swarm.NodeDown && d.Level >= swarm.ChangeLevel && slices.ContainsFunc(d.HostPorts, swarm.HostPort.Answers)
+	return node.State != swarm.NodeDown && node.Description.Level >= swarm.ChangeLevel
 }

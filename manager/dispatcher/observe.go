@@ -12,17 +12,23 @@ import (
 
 // Observe returns how the routes of a service respond. All nodes that serve routes count their visitors' requests,
 // and one of them requests the roots. At first that is the replica's own node, which no network fault can
-// mislead; each further attempt takes the next one.
+// mislead; each further attempt takes the next one. Without routes, only the replica's node is asked.
 func (s *streams) Observe(ctx context.Context, q observation.Query, attempt int) (sum observation.Report, _ error) {
 	view := s.store.View()
-	nodes := slices.DeleteFunc(slices.Clone(view.Nodes()), func(n swarm.Node) bool {
-		return !observation.CanObserve(n) || !servesRoutes(view, n)
-	})
 	endpoint, _ := view.Endpoint(q.Service)
-	if len(nodes) == 0 || len(endpoint.Routes) == 0 {
+	task, _ := view.Task(q.Task)
+	asked := func(n swarm.Node) bool { return n.ID == task.Node && len(endpoint.Ports) > 0 }
+	if slices.ContainsFunc(endpoint.Routes, observation.Forwards) {
+		asked = func(n swarm.Node) bool {
+			return servesRoutes(view, n) && slices.ContainsFunc(n.Description.HostPorts, swarm.HostPort.Answers)
+		}
+	} else {
+		q.Ports = endpoint.Ports
+	}
+	nodes := slices.DeleteFunc(slices.Clone(view.Nodes()), func(n swarm.Node) bool { return !observation.CanObserve(n) || !asked(n) })
+	if len(nodes) == 0 {
 		return sum, nil
 	}
-	task, _ := view.Task(q.Task)
 	own := slices.IndexFunc(nodes, func(n swarm.Node) bool { return n.ID == task.Node })
 	requester := nodes[(max(own, 0)+attempt)%len(nodes)].ID
 	q.Routes = observation.DigestOf(endpoint.Routes)

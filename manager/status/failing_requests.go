@@ -82,7 +82,7 @@ func expectsErrors(service swarm.Service) bool {
 
 // failsRequests is like unreachable, for a service that responds with errors.
 func (s Snapshot) failsRequests(r swarm.StackRecord, service swarm.Service) (cause string, final bool) {
-	if len(service.Routes) == 0 || expectsErrors(service) {
+	if len(service.Routes)+len(service.Ports) == 0 || expectsErrors(service) {
 		return "", false
 	}
 	f, found := s.failingRequests(swarm.NewServiceID(r.Name, service.Name), "")

@@ -194,9 +194,9 @@ func (m *Monitor) summarize() map[routeID]outcomes.Summary {
 // openRoute returns a route if it forwards requests to a replica. Anything else has a condition of its own.
 func (m *Monitor) openRoute(id routeID) (*swarm.AssignedService, swarm.Route, bool) {
 	if s := m.service(id.service); s != nil && len(s.Backends) > 0 {
-		for _, route := range s.Routes {
+		for _, route := range m.observedRoutes(s) {
 			if route.Name == id.name {
-				return s, route, observation.Forwards(route)
+				return s, route, true
 			}
 		}
 	}

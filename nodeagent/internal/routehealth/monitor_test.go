@@ -32,9 +32,9 @@ func (n *node) Outcomes(_ swarm.ServiceID, window time.Duration) ([]outcomes.Sum
 	return []outcomes.Summary{summary}, nil
 }
 
-func (n *node) RequestRoot(context.Context, swarm.Route, string, swarm.RoutePort) (swarm.RootResponse, bool) {
+func (n *node) RequestRoot(_ context.Context, route swarm.Route, _ string, _ swarm.RoutePort) (swarm.RootResponse, bool) {
 	n.requests.Add(1)
-	return swarm.RootResponse{Route: "web", Status: int(n.root.Load())}, true
+	return swarm.RootResponse{Route: route.Name, Status: int(n.root.Load())}, true
 }
 
 func (n *node) deploy(task swarm.TaskID) {
@@ -124,6 +124,33 @@ func TestOneFailureOnAQuietSiteIsCheckedAgainstTheRoot(t *testing.T) {
 		n.root.Store(500)
 		n.visit(1, "/cart", 500)
 		n.expect(t, 20*time.Second, true)
+	})
+}
+
+func TestPublishedPortIsJudgedOnceItHasServedHTTP(t *testing.T) {
+	withNode(t, func(t *testing.T, n *node) {
+		observe := func(target uint16, status int32) []swarm.RootResponse {
+			n.root.Store(status)
+			n.SetServices([]swarm.AssignedService{{
+				ID: "shop/web", Ports: []swarm.Port{{Published: 8080, Target: target}}, Backends: []swarm.Backend{{Task: "a"}},
+			}})
+			q := &observation.Query{Service: "shop/web", Task: "a", Routes: observation.DigestOf(nil), Timeout: time.Second}
+			report, err := n.Observe(t.Context(), q)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return report.Roots
+		}
+		if observe(5432, 200); n.requests.Load() > 0 {
+			t.Error("a database got a request")
+		}
+		observe(80, 502)
+		n.expect(t, time.Minute, false)
+		observe(80, 200)
+		if roots := observe(81, 502); len(roots) != 1 || roots[0].String() != "port 8080 returns 502" {
+			t.Errorf("with a wrong target: %v", roots)
+		}
+		n.expect(t, time.Minute, true)
 	})
 }
 

@@ -35,7 +35,9 @@ func (m *Monitor) Observe(ctx context.Context, q *observation.Query) (*observati
 	if err != nil {
 		return nil, err
 	}
-	routes := slices.DeleteFunc(slices.Clone(service.Routes), func(r swarm.Route) bool { return !observation.Forwards(r) })
+	m.mu.Lock()
+	routes := m.observedRoutes(service)
+	m.mu.Unlock()
 	routes = routes[:min(len(routes), maxRoots)]
 	report.Roots = m.requestRoots(ctx, service, routes, q.Task, q.Timeout)
 	switch {
@@ -69,7 +71,7 @@ func (m *Monitor) awaitService(ctx context.Context, q *observation.Query) (*swar
 		m.mu.Lock()
 		service, applied := m.service(q.Service), m.applied
 		m.mu.Unlock()
-		if service != nil && observation.DigestOf(service.Routes) == q.Routes {
+		if service != nil && observation.DigestOf(service.Routes) == q.Routes && !hasOutdatedTarget(service, q.Ports) {
 			if _, known := backendOf(service, q.Task); known {
 				return service, nil
 			}
@@ -114,6 +116,10 @@ func (m *Monitor) requestRoots(
 func (m *Monitor) requestRoot(ctx context.Context, service *swarm.AssignedService, route swarm.Route, backend swarm.Backend) (root swarm.RootResponse) {
 	port, numbered := backend.PortOf(route), service.NumberedPorts(backend)
 	address := network.RoutedAddress(backend, slices.Index(numbered[:], port.Port))
+	published, isPort := publishedAddress(service, route)
+	if isPort {
+		address, port = published, swarm.RoutePort{Port: route.Port}
+	}
 	for attempt := 0; attempt < rootAttempts && address.IsValid(); attempt++ {
 		next, ok := m.proxy.RequestRoot(ctx, route, address.String(), port)
 		if !ok || attempt > 0 && ctx.Err() != nil {
@@ -122,6 +128,9 @@ func (m *Monitor) requestRoot(ctx context.Context, service *swarm.AssignedServic
 		if root = next; !root.Failed() {
 			break
 		}
+	}
+	if isPort {
+		root.URL, root.Atypical = route.Name, true
 	}
 	return root
 }
