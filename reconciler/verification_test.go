@@ -115,7 +115,7 @@ func TestReleaseIsComparedWithTheServiceBeforeIt(t *testing.T) {
 		"a good release takes no longer": {want: swarm.PhaseHealthy, seconds: 5},
 		"the root fails":                 {root: fails(500, forever), seconds: 30, why: "web: shop/ returns 500, against 200 before the change"},
 		"only visitors' URLs fail":       {visit: fails(500, forever), seconds: 30, why: "against 0 of 100 before the change"},
-		"a warm-up":                      {root: fails(500, 25*time.Second), visit: fails(500, 25*time.Second), want: swarm.PhaseHealthy, seconds: 60},
+		"a warm-up":                      {root: fails(500, 25*time.Second), visit: fails(500, 25*time.Second), want: swarm.PhaseHealthy, seconds: 39},
 		"a slow start":                   {root: fails(502, 100*time.Second), want: swarm.PhaseHealthy, seconds: 100},
 		"no start":                       {root: fails(502, forever), seconds: 120},
 		"a new image migrates":           {to: "web image=web:2 port=80 env=bad", root: fails(503, 9*time.Minute), want: swarm.PhaseHealthy, seconds: 540},
