@@ -1,5 +1,5 @@
 // The Domains page: HTTP routes and TLS certificates.
-import { html, ErrorMessage } from "./view.js";
+import { html, ErrorMessage, StatusBadge } from "./view.js";
 import { now, formatDuration } from "./time.js";
 import { ActionButton } from "./act.js";
 import { usePolling } from "./answer.js";
@@ -18,7 +18,7 @@ export function Routes() {
           <th scope="row"><a href="#/stacks/${encodeURIComponent(route.service.split("/")[0])}">${route.service}</a></th>
           <td><code>${route.rule}</code></td>
           <td>${[route.http && "http", route.https && "https"].filter(Boolean).join(", ") || "–"}</td>
-          <td class="message">${route.problem || (route.maintenance && "in maintenance mode")}</td>
+          <td class="message">${route.problem && html`<${StatusBadge} word="failing" tone="bad" /> `}${route.problem || (route.maintenance && "in maintenance mode")}</td>
         </tr>`)}</tbody></table>`}
     </section>
     <section aria-labelledby="certificates"><h2 id="certificates">Certificates</h2>
