@@ -130,7 +130,7 @@ func failingCommand(f failingRequests) string {
 	if f.Percent == 0 { // no visitor's request is in the access log
 		return "gitswarm logs " + string(f.Service)
 	}
-	return "gitswarm logs --access " + string(f.Service) + " --since 10m"
+	return "gitswarm logs --access " + string(f.Service) + " --since 10m --grep ' 5[0-9][0-9] '"
 }
 
 // precedingChange returns, for example, ", 3m after the rollout of 77aa102", or "".
