@@ -54,6 +54,8 @@ func (s *step) compareResponses(sv *service, before swarm.Responses, now observa
 			continue
 		case worked && answerable:
 			evidence = fmt.Sprintf("%s, against %d %s", root, earlier.Status, then)
+		case answerable && root.Error == "" && wasSlow(measure, root):
+			evidence = fmt.Sprintf("%s, against a slow response %s", root, then)
 		case root.Atypical || mixed || sv.back:
 			continue
 		case s.view.Healthy == nil:
@@ -85,12 +87,22 @@ func (s *step) compareResponses(sv *service, before swarm.Responses, now observa
 // workingRoot returns the response among roots that corresponds to root, if it is not an error.
 func workingRoot(roots []swarm.RootResponse, root swarm.RootResponse) (swarm.RootResponse, bool) {
 	for _, other := range roots {
-		if (other.Route == root.Route || other.URL == root.URL) && !other.Failed() {
+		if sameRoot(other, root) && !other.Failed() {
 			return other, true
 		}
 	}
 	return swarm.RootResponse{}, false
 }
+
+// wasSlow reports whether the request that corresponds to root has timed out, as the first one to an idle application
+// may. That excuses another timeout, but not an error page.
+func wasSlow(roots []swarm.RootResponse, root swarm.RootResponse) bool {
+	return slices.ContainsFunc(roots, func(other swarm.RootResponse) bool { return sameRoot(other, root) && timedOut(other) })
+}
+
+func sameRoot(a, b swarm.RootResponse) bool { return a.Route == b.Route || a.URL == b.URL }
+
+func timedOut(root swarm.RootResponse) bool { return root.Status == 504 && root.Error != "" }
 
 // mayRollBack reports whether the services that the rollout has stopped for good could return with their data.
 func (s *situation) mayRollBack() bool {

@@ -204,8 +204,9 @@ func (s *step) verify() {
 	}
 }
 
+// hadWorkingRoot reports whether a root worked before the rollout, however slowly.
 func hadWorkingRoot(v *swarm.Verification) bool {
-	return slices.ContainsFunc(v.Before.Roots, func(root swarm.RootResponse) bool { return !root.Failed() })
+	return slices.ContainsFunc(v.Before.Roots, func(root swarm.RootResponse) bool { return !root.Failed() || timedOut(root) })
 }
 
 func (s *step) verifyService(sv *service, v *swarm.Verification, d deployment) {

@@ -68,6 +68,9 @@ func (s *site) tick() {
 			r = observation.Result{Key: w.Key, Began: s.now, CountedFrom: s.now}
 		}
 		r.At, r.Roots = s.now, []swarm.RootResponse{{Route: w.Service, URL: "shop/", Status: s.root(s.badFor(w.Task))}}
+		if r.Roots[0].Status == 504 {
+			r.Roots[0].Error = "no response in time"
+		}
 		if w.OldTask != "" {
 			r.OldRoots = []swarm.RootResponse{{Route: w.Service, URL: "shop/", Status: s.root(s.badFor(w.OldTask))}}
 		}
@@ -130,6 +133,8 @@ func TestReleaseIsComparedWithTheServiceBeforeIt(t *testing.T) {
 		},
 		"a published port":    {from: "web publish=80", to: "web publish=80 env=bad", root: fails(500, forever), seconds: 30, why: "before the change"},
 		"a port without HTTP": {from: "web publish=80", to: "web publish=80 env=bad", root: always(502), want: swarm.PhaseHealthy, seconds: 5},
+		"it was slow before":  {root: func(bad time.Duration) int { return 500 + 4*number(bad < 0) }, seconds: 30, why: "against a slow response"},
+		"it stays slow":       {root: always(504), want: swarm.PhaseHealthy, seconds: 30},
 		"it failed before":    {root: always(500), visit: always(500), want: swarm.PhaseHealthy, seconds: 30},
 		"opted out":           {to: web + "env=bad rollback_on_errors=false", root: fails(500, forever), want: swarm.PhaseHealthy, seconds: 5},
 		"continue":            {to: web + "env=bad on_failure=continue", root: fails(500, forever), want: swarm.PhaseHealthy, seconds: 30, why: "tolerated"},
