@@ -22,6 +22,7 @@ type Query struct {
 	Service    swarm.ServiceID `cbor:"1,keyasint,omitempty"`
 	Window     time.Duration   `cbor:"2,keyasint,omitempty"` // for Report.Visitors
 	WarmWindow time.Duration   `cbor:"3,keyasint,omitempty"` // for Report.Warm
+	Baseline   bool            `cbor:"9,keyasint,omitempty"` // Window ends where the stack last changed
 
 	// With Task, the node requests the roots from that replica, once it has applied the routes with this digest.
 	Task    swarm.TaskID  `cbor:"4,keyasint,omitempty"`

@@ -140,7 +140,7 @@ func (o *Observer) ask(
 		window, patience := time.Since(countFrom), silenceTimeout
 		q := observation.Query{
 			Service: swarm.NewServiceID(stack, want.Service), Task: want.Task, OldTask: want.OldTask,
-			Window: window, WarmWindow: min(window, time.Since(began)-want.WarmUp), Timeout: rootTimeout,
+			Window: window, WarmWindow: min(window, time.Since(began)-want.WarmUp), Timeout: rootTimeout, Baseline: want.Baseline,
 		}
 		if want.Baseline {
 			q.Window, q.WarmWindow, q.Timeout, patience = observation.MaxWindow, 0, baselineTimeout, baselineTimeout

@@ -127,6 +127,18 @@ func TestOneFailureOnAQuietSiteIsCheckedAgainstTheRoot(t *testing.T) {
 	})
 }
 
+func TestBaselineLeavesOutTheErrorsOfEarlierReplicas(t *testing.T) {
+	withNode(t, func(t *testing.T, n *node) {
+		n.visit(30, "/", 500)
+		n.deploy("b")
+		n.visit(2, "/", 200)
+		report, err := n.Observe(t.Context(), &observation.Query{Service: "shop/web", Window: observation.MaxWindow, Baseline: true})
+		if err != nil || report.Visitors != (swarm.ResponseCounts{Requests: 2}) {
+			t.Errorf("got %+v, %v, want two successes", report, err)
+		}
+	})
+}
+
 func TestPublishedPortIsJudgedOnceItHasServedHTTP(t *testing.T) {
 	withNode(t, func(t *testing.T, n *node) {
 		observe := func(target uint16, status int32) []swarm.RootResponse {

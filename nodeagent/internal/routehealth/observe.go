@@ -26,7 +26,13 @@ func (m *Monitor) Observe(ctx context.Context, q *observation.Query) (*observati
 	if m.proxy == nil {
 		return report, nil
 	}
-	report.Visitors, report.Ongoing = m.count(q.Service, q.Window)
+	window := q.Window
+	if q.Baseline { // the errors of a release that was just rolled back would excuse those of the next one
+		m.mu.Lock()
+		window = min(window, time.Since(m.countFrom[q.Service.Stack()]))
+		m.mu.Unlock()
+	}
+	report.Visitors, report.Ongoing = m.count(q.Service, window)
 	report.Warm, _ = m.count(q.Service, q.WarmWindow)
 	if q.Task == "" {
 		return report, nil
