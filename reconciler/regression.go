@@ -54,7 +54,7 @@ func (s *step) compareResponses(sv *service, before swarm.Responses, now observa
 			continue
 		case worked && answerable:
 			evidence = fmt.Sprintf("%s, against %d %s", root, earlier.Status, then)
-		case answerable && root.Error == "" && wasSlow(measure, root):
+		case answerable && wasSlow(measure, root) && (root.Error == "" || changesPort(sv) && !timedOut(root)):
 			evidence = fmt.Sprintf("%s, against a slow response %s", root, then)
 		case root.Atypical || mixed || sv.back:
 			continue
@@ -95,7 +95,7 @@ func workingRoot(roots []swarm.RootResponse, root swarm.RootResponse) (swarm.Roo
 }
 
 // wasSlow reports whether the request that corresponds to root has timed out, as the first one to an idle application
-// may. That excuses another timeout, but not an error page.
+// may. That excuses another timeout, but not an error page or a wrong port.
 func wasSlow(roots []swarm.RootResponse, root swarm.RootResponse) bool {
 	return slices.ContainsFunc(roots, func(other swarm.RootResponse) bool { return sameRoot(other, root) && timedOut(other) })
 }
