@@ -47,7 +47,7 @@ CORE_E2E := StackGoesBackAsAWhole|StartFirstNeverHasFewer|AnotherManagerLeads|Ta
 NIGHTLY_E2E := SoakNoElection|SoakKilledManagers|PreviewsLeaveNothing|BadClientsDoNot|RealFilesRun|RealApplicationLoses|PopularAppLayouts|ObservabilityExample|ClockExample|GRPCInterop|CrashesAreReported|UpgradeReplacesEveryDaemon|DisasterRecoveryCommands|InstallationCommandsWork|KeyValueStoreOnACluster|GuestbookExample|WebsiteExample|DaemonOfAnotherBuild|VolumeMoveKeepsEveryRow|MountThatIsTooLargeToUpload|RolloutsEndAsTheyWouldHave|LiveDatabaseBackupRestores|HTTPPortStaysWithCurrentOwner|RouterUsesPortOfEachRevision|OneManagersStateIsEnough
 # The packages in which goroutines share the most state.
 CONCURRENT := ./internal/util/h2 ./internal/supervisor ./internal/wire
-TAGS := browser,builds,clustered,data,docker,h2spec,packages,upgrades,vm,workflows
+TAGS := applications,browser,builds,clustered,data,docker,h2spec,packages,upgrades,vm,workflows
 
 # The groups of make ci and make nightly. Each is a job in .github/workflows.
 CI_static := verify lint-scripts docs test-cross lint
@@ -66,7 +66,7 @@ CI_all := $(CI_ALONE) '$(CI_DAEMONS)' '$(CI_LONG) + $(CI_SHORT)'
 NIGHTLY_static := vet cross
 NIGHTLY_unit := race test-history-costs test-sops test-traefik test-h2spec
 NIGHTLY_e2e := test-e2e-slow test-demos test-hosts test-page test-docker test-import test-upgrade test-packages test-shares test-data \
-	test-builds test-workflows test-vm demo-preview
+	test-builds test-workflows test-applications test-vm demo-preview
 NIGHTLY_model := test-operations-new test-admission test-differential-long test-compose test-chaos test-clustered chaos soak
 NIGHTLY_all := $(NIGHTLY_static) $(NIGHTLY_unit) $(NIGHTLY_e2e) $(NIGHTLY_model)
 # Some shells export GROUP with the name of the user's group, so only the command line sets it.
@@ -363,6 +363,11 @@ test-builds: setup ## the tests behind the tag "builds": comparison with docker 
 test-workflows: setup-data ## the tests behind the tag "workflows": up, environments and laptop commands, with a real Gitea and sshd (needs root)
 	@scripts/setup --ssh
 	@gitea=$$(scripts/gitea) && PATH="$$gitea:$$PATH" scripts/test-tag workflows
+
+.PHONY: test-applications
+test-applications: setup ## mistakes and good releases of WordPress, MediaWiki and Gitea without health checks (needs root; about 12 minutes; RUN=REGEXP selects stacks)
+	@scripts/databases gitea
+	go test -tags applications -count=1 -vet=off -v -timeout 60m ./test/applications $(if $(RUN),-run='/$(RUN)')
 
 .PHONY: test-import
 test-import: setup ## migrate a Compose project and ten Docker Swarm stacks with their data, under load (needs root; installs docker.io; about 5 minutes)
