@@ -54,7 +54,7 @@ func (s *step) compareResponses(sv *service, before swarm.Responses, now observa
 			continue
 		case worked && answerable:
 			evidence = fmt.Sprintf("%s, against %d %s", root, earlier.Status, then)
-		case answerable && wasSlow(measure, root) && (root.Error == "" || changesPort(sv) && !timedOut(root)):
+		case answerable && wasSlow(measure, root) && (root.Error == "" || changesPort(sv) && !observation.TimedOut(root)):
 			evidence = fmt.Sprintf("%s, against a slow response %s", root, then)
 		case root.Atypical || mixed || sv.back:
 			continue
@@ -97,12 +97,12 @@ func workingRoot(roots []swarm.RootResponse, root swarm.RootResponse) (swarm.Roo
 // wasSlow reports whether the request that corresponds to root has timed out, as the first one to an idle application
 // may. That excuses another timeout, but not an error page or a wrong port.
 func wasSlow(roots []swarm.RootResponse, root swarm.RootResponse) bool {
-	return slices.ContainsFunc(roots, func(other swarm.RootResponse) bool { return sameRoot(other, root) && timedOut(other) })
+	return slices.ContainsFunc(roots, func(other swarm.RootResponse) bool {
+		return sameRoot(other, root) && observation.TimedOut(other)
+	})
 }
 
 func sameRoot(a, b swarm.RootResponse) bool { return a.Route == b.Route || a.URL == b.URL }
-
-func timedOut(root swarm.RootResponse) bool { return root.Status == 504 && root.Error != "" }
 
 // mayRollBack reports whether the services that the rollout has stopped for good could return with their data.
 func (s *situation) mayRollBack() bool {

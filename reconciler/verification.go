@@ -206,7 +206,7 @@ func (s *step) verify() {
 
 // hadWorkingRoot reports whether a root worked before the rollout, however slowly.
 func hadWorkingRoot(v *swarm.Verification) bool {
-	return slices.ContainsFunc(v.Before.Roots, func(root swarm.RootResponse) bool { return !root.Failed() || timedOut(root) })
+	return slices.ContainsFunc(v.Before.Roots, func(root swarm.RootResponse) bool { return !root.Failed() || observation.TimedOut(root) })
 }
 
 func (s *step) verifyService(sv *service, v *swarm.Verification, d deployment) {

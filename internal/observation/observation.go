@@ -71,6 +71,9 @@ func Forwards(route swarm.Route) bool {
 	return route.Port != 0 && route.Closed == "" && !route.Maintenance.Enabled && (route.Plain || route.TLS)
 }
 
+// TimedOut reports whether the node gave up on a root. The application may still be working on the request.
+func TimedOut(root swarm.RootResponse) bool { return root.Status == 504 && root.Error != "" }
+
 // OnLoopback reports whether a node can send a plain request to a published port at 127.0.0.1.
 func OnLoopback(port swarm.Port) bool {
 	return cmp.Or(port.Protocol, swarm.TCP) == swarm.TCP && !port.Host && !port.ProxyHeader &&

@@ -13,9 +13,11 @@ import (
 )
 
 const (
-	// A root that was fast enough for the baseline has room to be slower afterwards.
+	// A root that was fast enough for the baseline has room to be slower afterwards. Each timeout doubles the next
+	// one: abandoned requests would otherwise pile up in an application that fills a cache, and keep it slow.
 	baselineTimeout = 5 * time.Second
 	rootTimeout     = 10 * time.Second
+	maxRootTimeout  = time.Minute
 
 	// If no node responds for this long, the result is empty, so that rollouts do not depend on the proxies.
 	silenceTimeout = 30 * time.Second
@@ -105,9 +107,12 @@ func (o *Observer) Close() {
 
 func (o *Observer) run(ctx context.Context, stack swarm.StackName, w *watch) {
 	began := time.Now()
-	countFrom, fewestFailing := began, math.MaxInt
+	countFrom, fewestFailing, timeout := began, math.MaxInt, rootTimeout
 	for ctx.Err() == nil {
-		want, at, report := o.ask(ctx, stack, w, began, countFrom)
+		want, at, report := o.ask(ctx, stack, w, began, countFrom, timeout)
+		if slices.ContainsFunc(report.Roots, observation.TimedOut) {
+			timeout = min(2*timeout, maxRootTimeout)
+		}
 		failing := 0
 		for _, root := range report.Roots {
 			if root.Failed() {
@@ -130,7 +135,7 @@ func (o *Observer) run(ctx context.Context, stack swarm.StackName, w *watch) {
 
 // ask returns the next report, with what was asked and when. The report is empty if the nodes stay silent.
 func (o *Observer) ask(
-	ctx context.Context, stack swarm.StackName, w *watch, began, countFrom time.Time,
+	ctx context.Context, stack swarm.StackName, w *watch, began, countFrom time.Time, timeout time.Duration,
 ) (want swarm.ResponseWatch, at time.Time, _ observation.Report) {
 	first := time.Now()
 	for attempt := 0; ; attempt++ {
@@ -140,7 +145,7 @@ func (o *Observer) ask(
 		window, patience := time.Since(countFrom), silenceTimeout
 		q := observation.Query{
 			Service: swarm.NewServiceID(stack, want.Service), Task: want.Task, OldTask: want.OldTask,
-			Window: window, WarmWindow: min(window, time.Since(began)-want.WarmUp), Timeout: rootTimeout, Baseline: want.Baseline,
+			Window: window, WarmWindow: min(window, time.Since(began)-want.WarmUp), Timeout: timeout, Baseline: want.Baseline,
 		}
 		if want.Baseline {
 			q.Window, q.WarmWindow, q.Timeout, patience = observation.MaxWindow, 0, baselineTimeout, baselineTimeout

@@ -13,12 +13,16 @@ import (
 // application gets ten visitors a second. Its functions take the time since it was started.
 type application struct {
 	started      time.Time
+	latency      time.Duration // of the root
 	root, visits func(age time.Duration) int
 }
 
 func (a application) Observe(_ context.Context, q observation.Query, _ int) (report observation.Report, _ error) {
 	age := time.Since(a.started)
 	report.Roots = []swarm.RootResponse{{Status: a.root(age)}}
+	if time.Sleep(min(a.latency, q.Timeout)); a.latency > q.Timeout {
+		report.Roots[0].Status, report.Roots[0].Error = 504, "no response in time"
+	}
 	for at := age - q.Window; at < age; at += 100 * time.Millisecond {
 		if report.Visitors.Requests++; a.visits(at) >= 500 {
 			report.Visitors.Failed++
@@ -54,6 +58,13 @@ func TestStartIsNoticedSoonAndItsErrorsDoNotCount(t *testing.T) {
 	}
 	if got.Visitors.Requests == 0 || got.Visitors.Failed > 0 {
 		t.Errorf("counted %+v, want only successes", got.Visitors)
+	}
+}
+
+func TestSlowRootGetsMoreTime(t *testing.T) {
+	works := func(time.Duration) int { return 200 }
+	if got := observeFor(t, time.Minute+5*time.Second, application{root: works, visits: works, latency: 25 * time.Second}); got.Roots[0].Failed() {
+		t.Errorf("got %s", got.Roots[0])
 	}
 }
 

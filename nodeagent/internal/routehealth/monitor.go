@@ -18,10 +18,11 @@ import (
 )
 
 const (
-	checkInterval = time.Second
-	rootTimeout   = 10 * time.Second
-	maxRootDelay  = 10 * time.Second // between two requests for a root that fails
-	maxReported   = 200              // routes; a node's description is limited
+	checkInterval   = time.Second
+	rootTimeout     = 10 * time.Second
+	slowRootTimeout = 30 * time.Second // after a timeout, so that a slow root does not count as a failing one
+	maxRootDelay    = 10 * time.Second // between two requests for a root that fails
+	maxReported     = 200              // routes; a node's description is limited
 )
 
 // Proxy is the node's reverse proxy.
@@ -42,7 +43,8 @@ type Monitor struct {
 	applied    chan struct{}           // closed when services is replaced
 	countFrom  map[swarm.StackName]time.Time
 	watches    map[routeID]*watch
-	rootWorked map[routeID]bool // the root has worked at some time
+	observing  map[swarm.ServiceID]int // the leader's queries in progress, which request the roots too
+	rootWorked map[routeID]bool        // the root has worked at some time
 	failing    []swarm.FailingRoute
 }
 
@@ -56,6 +58,7 @@ func New(proxy Proxy, changed func()) *Monitor {
 	return &Monitor{
 		proxy: proxy, changed: changed, wake: make(chan struct{}, 1), applied: make(chan struct{}),
 		countFrom: map[swarm.StackName]time.Time{}, watches: map[routeID]*watch{}, rootWorked: map[routeID]bool{},
+		observing: map[swarm.ServiceID]int{},
 	}
 }
 
@@ -155,9 +158,13 @@ func (m *Monitor) checkAll(ctx context.Context, requests *sync.WaitGroup) bool {
 			delete(m.watches, id)
 			continue
 		}
-		if w.wantsRoot(m.countFrom[id.service.Stack()], now) {
+		if m.observing[id.service] == 0 && w.wantsRoot(m.countFrom[id.service.Stack()], now) {
 			w.requesting = true
-			requests.Go(func() { m.recheckRoot(ctx, w, service, route) })
+			timeout := rootTimeout
+			if observation.TimedOut(w.root) {
+				timeout = slowRootTimeout
+			}
+			requests.Go(func() { m.recheckRoot(ctx, w, service, route, timeout) })
 		}
 		if w.reported {
 			failing = append(failing, swarm.FailingRoute{Service: id.service, Route: id.name, Since: w.since, Percent: w.percent, Root: w.root})
@@ -204,8 +211,8 @@ func (m *Monitor) openRoute(id routeID) (*swarm.AssignedService, swarm.Route, bo
 }
 
 // recheckRoot lets a condition last and end without visitors.
-func (m *Monitor) recheckRoot(ctx context.Context, w *watch, service *swarm.AssignedService, route swarm.Route) {
-	roots := m.requestRoots(ctx, service, []swarm.Route{route}, service.Backends[0].Task, rootTimeout)
+func (m *Monitor) recheckRoot(ctx context.Context, w *watch, service *swarm.AssignedService, route swarm.Route, timeout time.Duration) {
+	roots := m.requestRoots(ctx, service, []swarm.Route{route}, service.Backends[0].Task, timeout)
 	m.noteRoots(service.ID, roots)
 	m.mu.Lock()
 	defer m.mu.Unlock()

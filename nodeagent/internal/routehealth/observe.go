@@ -43,7 +43,9 @@ func (m *Monitor) Observe(ctx context.Context, q *observation.Query) (*observati
 	}
 	m.mu.Lock()
 	routes := m.observedRoutes(service)
+	m.observing[q.Service]++
 	m.mu.Unlock()
+	defer m.endObservation(q.Service)
 	routes = routes[:min(len(routes), maxRoots)]
 	report.Roots = m.requestRoots(ctx, service, routes, q.Task, q.Timeout)
 	switch {
@@ -55,6 +57,14 @@ func (m *Monitor) Observe(ctx context.Context, q *observation.Query) (*observati
 		report.OldRoots = m.requestRoots(ctx, service, routes, q.OldTask, q.Timeout)
 	}
 	return report, nil
+}
+
+func (m *Monitor) endObservation(service swarm.ServiceID) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.observing[service]--; m.observing[service] == 0 {
+		delete(m.observing, service)
+	}
 }
 
 func (m *Monitor) count(service swarm.ServiceID, window time.Duration) (sum swarm.ResponseCounts, ongoing bool) {
