@@ -48,7 +48,7 @@ func changesRoutes(sv *service) bool {
 }
 
 func (s *situation) needsVerification(sv *service) bool {
-	return sv.to != nil && !sv.ends && len(sv.replicas) > 0 && s.judgesResponses(sv.to) && (s.forwards(sv.to) || keepsWebPort(sv))
+	return sv.to != nil && !sv.ends && len(sv.replicas) > 0 && s.judgesResponses(sv.to) && (s.forwards(sv.to) || s.keepsWebPort(sv))
 }
 
 func (s *situation) forwards(def *swarm.Service) bool {
@@ -56,8 +56,10 @@ func (s *situation) forwards(def *swarm.Service) bool {
 }
 
 // keepsWebPort reports whether a published port may have served HTTP before the rollout, and may do so afterwards.
-func keepsWebPort(sv *service) bool {
-	return sv.from != nil && slices.ContainsFunc(sv.from.Ports, observation.IsWebPort) && len(sv.to.Ports) > 0
+// Under `gitswarm up`, a developer wants to see the error page, as under Compose.
+func (s *situation) keepsWebPort(sv *service) bool {
+	return sv.from != nil && !s.view.Record.Applied.Local() &&
+		slices.ContainsFunc(sv.from.Ports, observation.IsWebPort) && len(sv.to.Ports) > 0
 }
 
 // startVerifications records the baselines of a rollout that has not changed anything yet. It reports whether it

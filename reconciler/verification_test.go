@@ -203,6 +203,20 @@ func TestRollbackAfterACrashIsVerifiedToo(t *testing.T) {
 	}
 }
 
+func TestNewLeaderKeepsTheBaseline(t *testing.T) {
+	s := newSite()
+	s.root = fails(500, forever)
+	s.deploy(t, "web port=80", time.Hour)
+	s.deploy(t, "web port=80 env=bad", 20*time.Second)
+	clear(s.responses) // only the old leader had them
+	for end := s.now.Add(time.Minute); !s.over() && s.now.Before(end); {
+		s.tick()
+	}
+	if r := s.record.Rollout; r.Phase != swarm.PhaseRolledBack || !strings.Contains(r.Why, "against 200 before the change") {
+		t.Errorf("want a rollback:\n%s", &s.out)
+	}
+}
+
 func TestSecondBadCommitIsComparedWithTheLastGoodOne(t *testing.T) {
 	s := newSite()
 	s.root = fails(500, forever)
