@@ -8,15 +8,23 @@ import (
 )
 
 // shrink orders replicas by how long a smaller service keeps them. The first to go
-// are those that go already, then those without a node, then those of the
+// are those that go already, then those without a node, then those that do not serve, then those of the
 // busiest zone and node, of these the ones that do not run, then the highest slots. The holder
 // of the leader lock goes last.
 //
+// A replica with data in an anonymous volume does not go for being unhealthy, because its data would go too.
 // A single writer keeps its lowest slot whatever its state: that replica has the data, and those
 // that were added may have started on empty volumes.
 func (s *situation) shrink(sv *service, replicas []*replica) []*replica {
+	_, hasData := sv.want.AnonymousData()
+	byHealth := func(a, b *replica) int {
+		idle := func(st *replica) int {
+			return number(!hasData && !st.any(func(t *task) bool { return t.holding() && t.healthy() && !t.Status.Unready }))
+		}
+		return cmp.Compare(idle(a), idle(b))
+	}
 	slices.SortFunc(replicas, func(a, b *replica) int {
-		return cmp.Or(cmp.Compare(rank(a), rank(b)), byReplica(a, b))
+		return cmp.Or(byHealth(a, b), cmp.Compare(rank(a), rank(b)), byReplica(a, b))
 	})
 
 	// A node's second replica goes before any node's first, and likewise in each failure domain, from
@@ -32,7 +40,7 @@ func (s *situation) shrink(sv *service, replicas []*replica) []*replica {
 			}
 		}
 		slices.SortStableFunc(replicas, func(a, b *replica) int {
-			return cmp.Or(cmp.Compare(s.standing(sv, a), s.standing(sv, b)), cmp.Compare(turn[a], turn[b]))
+			return cmp.Or(cmp.Compare(s.standing(sv, a), s.standing(sv, b)), byHealth(a, b), cmp.Compare(turn[a], turn[b]))
 		})
 	}
 	first := s.leader(sv, replicas)
