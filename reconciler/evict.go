@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/runningjobs"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -33,6 +34,26 @@ func (s *situation) unwelcome(sv *service, t *task) string {
 	if node == nil || t.lost || !t.live() || s.view.Precopying[t.ID] {
 		return ""
 	}
+	why := s.misplaced(sv, t, node)
+	if why != "" && s.neededByJob(t) {
+		return ""
+	}
+	return why
+}
+
+// neededByJob reports whether stopping the task would interrupt a job, which may be the task itself.
+func (s *situation) neededByJob(t *task) bool {
+	up := func(id swarm.NodeID) bool { node := s.node(id); return node != nil && node.State != swarm.NodeDown }
+	stack := runningjobs.Stack{Accepted: s.view.Accepted, Healthy: s.view.Healthy, Tasks: s.view.Tasks, Up: up}
+	_, found := stack.Needing(t.Task)
+	if stack.Tasks = s.view.PreStart; !found {
+		_, found = stack.Needing(t.Task)
+	}
+	return found
+}
+
+// misplaced is unwelcome for a task that may be stopped.
+func (s *situation) misplaced(sv *service, t *task, node *swarm.Node) string {
 	if node.Availability == swarm.NodeDrained {
 		return drained
 	}

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -9,9 +10,9 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// DrainWaits describes the members of quorum groups on a node that a drain cannot stop until another member
-// serves. For a node that is not drained yet, it assumes that the members before them stop, also on those of
-// the other nodes that are listed before it.
+// DrainWaits describes the tasks on a node that a drain cannot stop until a job has finished, or until another
+// member of their quorum group serves. For a node that is not drained yet, it assumes that the members
+// before them stop, also on those of the other nodes that are listed before it.
 func (s Snapshot) DrainWaits(node swarm.NodeID, with []swarm.NodeID) (waits []string) {
 	drained := slices.ContainsFunc(s.Nodes, func(n swarm.Node) bool { return n.ID == node && n.Availability == swarm.NodeDrained })
 	nodes := []swarm.NodeID{node}
@@ -37,10 +38,10 @@ func (s Snapshot) DrainWaits(node swarm.NodeID, with []swarm.NodeID) (waits []st
 			}
 		}
 	}
-	return waits
+	return append(waits, s.jobWaits(node)...)
 }
 
-// moveWait describes the member of a quorum group that the move of a volume waits for, or returns "".
+// moveWait describes the job or the member of a quorum group that the move of a volume waits for, or returns "".
 func (s Snapshot) moveWait(volume swarm.KeptVolume) string {
 	record, found := s.Record(s.owner(volume.ID))
 	if !found || ownership.HoldOn(volume, nil).Operation != ownership.Move {
@@ -50,7 +51,7 @@ func (s Snapshot) moveWait(volume swarm.KeptVolume) string {
 	for _, task := range tasks {
 		moves := task.Node == volume.Node && (volume.Move.Slots == "" || volume.Move.Slots.Has(task.Slot))
 		if moves && slices.Contains(s.mountsOf(&record, task), volume.ID) {
-			if wait := s.budgetWait(groups, task, tasks); wait != "" {
+			if wait := cmp.Or(s.jobWait(record, task), s.budgetWait(groups, task, tasks)); wait != "" {
 				return wait
 			}
 		}

@@ -198,6 +198,9 @@ func (s nodeProblems) drainProblem(node swarm.Node) []Problem {
 	if len(remaining) == 1 {
 		text = "is drained but still runs 1 task: " + remaining[0]
 	}
+	if waits := s.jobWaits(node.ID); len(waits) > 0 {
+		text += ". " + FirstFew(waits)
+	}
 	return []Problem{{Code: codeNodeDraining, Subject: subject, Text: text, Command: "gitswarm node ps " + subject}}
 }
 

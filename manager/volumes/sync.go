@@ -7,8 +7,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/runningjobs"
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/manager/internal/disruption"
+	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -122,7 +124,17 @@ func (m *Mover) isBusy(ctx context.Context, move Move) bool {
 	}
 	return slices.ContainsFunc(view.VolumesOn(move.Node), backedUp) ||
 		slices.ContainsFunc(view.VolumesOn(move.To), func(v swarm.KeptVolume) bool { return moves(v) && !v.Dropped.IsZero() }) ||
-		slices.ContainsFunc(users, func(t swarm.Task) bool { return t.Job }) || disruption.Check(ctx, view, m.Contents, users) != nil
+		slices.ContainsFunc(users, func(t swarm.Task) bool { return t.Job || m.neededByJob(ctx, view, t) }) ||
+		disruption.Check(ctx, view, m.Contents, users) != nil
+}
+
+// neededByJob reports whether a running job depends on the task. A stack that cannot be read is left to
+// disruption.Check.
+func (m *Mover) neededByJob(ctx context.Context, view *store.View, task swarm.Task) bool {
+	stack, _ := disruption.Load(ctx, view, m.Contents, task.Service.Stack())
+	jobs := runningjobs.Stack{Accepted: stack.Accepted, Healthy: stack.Healthy, Tasks: stack.Tasks, Up: disruption.Up(view)}
+	_, found := jobs.Needing(task)
+	return found
 }
 
 // cutOver sends the remaining changes of volumes that are no longer in use, and makes the copies the

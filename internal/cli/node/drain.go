@@ -32,6 +32,8 @@ func nodeDrainCommand(a *cli.App) *cobra.Command {
 			"Some replicas are stopped instead of moved. If a volume that stays, a host port or max_replicas_per_node\n" +
 			"prevents a replica from running elsewhere, gitswarm will stop it until you run `gitswarm node activate`. If a\n" +
 			"replica still runs an older revision because the newer one failed there, gitswarm will stop it permanently.\n\n" +
+			"A running job, pre_start step, cron job or one-off command may finish first. The services that a job or\n" +
+			"step depends on stay in place until then. To interrupt a job, run `gitswarm stop` for its stack.\n\n" +
 			"A member of a quorum group stops only while the other members are healthy. If every other node has a member,\n" +
 			"it stays with its volume and is stopped until the node is activated. So is a service that looks like one.\n\n" +
 			"Before it drains the node, the command lists the volumes that move and the replicas that will be stopped.\n" +
@@ -178,7 +180,7 @@ func confirmDrain(ctx context.Context, a *cli.App, nodes []string, query url.Val
 		}
 		warn("moves these volumes, and stops their services briefly", node.Moves)
 		warn("stops these replicas, which cannot run on another node, until "+name+" is back in service", node.MustStop)
-		warn("stops these members of quorum groups only once the others are healthy", node.Waits)
+		warn("has to wait for jobs or quorum groups", node.Waits)
 		warn("moves these replicas away from their data in bind mounts or anonymous volumes on "+name, node.LeftBehind)
 	}
 	if harmed > 0 && !yes && a.Interactive() && !a.Confirm("Drain anyway?") {
