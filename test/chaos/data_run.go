@@ -32,12 +32,12 @@ var bankFile = template.Must(template.New("").Parse(`services:
       - |
         [ -e $$PGDATA/initialized ] || {
           rm -rf $$PGDATA/*
-          start initdb --no-sync --auth=trust --wal-segsize=1 --data-checksums
+          docker-entrypoint.sh initdb --no-sync --auth=trust --wal-segsize=1 --data-checksums
           echo 'host all all all trust' >>$$PGDATA/pg_hba.conf
           touch $$PGDATA/initialized
         }
         rm -f $$PGDATA/postmaster.pid
-        exec start postgres -c shared_buffers=4MB -c min_wal_size=2MB -c max_wal_size=4MB -c autovacuum=off
+        exec docker-entrypoint.sh postgres -c shared_buffers=4MB -c min_wal_size=2MB -c max_wal_size=4MB -c autovacuum=off
     environment: {RELEASE: "{{.Database}}"}
     ports: ["` + databasePort + `:5432"]
     volumes: ["data:` + dataDir + `"]

@@ -51,10 +51,10 @@ services:
       - -ec
       - |
         trap exit INT
-        [ -e $$PGDATA/initialized ] || { rm -rf $$PGDATA/*; start postgres --version; touch $$PGDATA/initialized; }
+        [ -e $$PGDATA/initialized ] || { rm -rf $$PGDATA/*; docker-entrypoint.sh postgres --version; touch $$PGDATA/initialized; }
         sleep 4 & wait
         rm -f $$PGDATA/postmaster.pid
-        exec start postgres -c shared_buffers=16MB
+        exec docker-entrypoint.sh postgres -c shared_buffers=16MB
     environment: {POSTGRES_USER: chaos, POSTGRES_PASSWORD: chaos, RELEASE: "{{.Database}}"}
     ports: ["` + databasePort + `:5432"]
     volumes: ["data:` + dataDir + `"]

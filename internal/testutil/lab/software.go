@@ -35,21 +35,7 @@ const searchPath = "PATH=/usr/local/bin:/usr/sbin:/usr/bin"
 // applicationImages returns the images of the guestbook application and its dependencies.
 func applicationImages() []image {
 	none := struct{}{}
-	return []image{{
-		name:     "postgres",
-		packages: []string{"postgresql"},
-		setup:    "ln -s /usr/lib/postgresql/*/bin/* /usr/local/bin/; rm -rf /usr/lib/postgresql/*/lib/bitcode; sed -i \"s/^#*listen_addresses.*/listen_addresses = '*'/\" /usr/share/postgresql/*/postgresql.conf.sample",
-		files:    map[string]string{"usr/local/bin/start": "postgres-start"},
-		user:     "postgres",
-		config: v1.Config{
-			Env:          []string{searchPath, "LANG=C.UTF-8", "PGDATA=/var/lib/postgresql/data"},
-			Entrypoint:   []string{"start"},
-			Cmd:          []string{"postgres"},
-			Volumes:      map[string]struct{}{"/var/lib/postgresql/data": none},
-			ExposedPorts: map[string]struct{}{"5432/tcp": none},
-			StopSignal:   "SIGINT",
-		},
-	}, {
+	return []image{postgresImage("postgres", "/var/lib/postgresql/data", "/var/lib/postgresql/data"), {
 		name:     "redis",
 		packages: []string{"redis-server"},
 		setup:    "mkdir /data",
@@ -88,6 +74,26 @@ func applicationImages() []image {
 			ExposedPorts: map[string]struct{}{"8000/tcp": none},
 		},
 	}}
+}
+
+// postgresImage returns an image of Debian's PostgreSQL that declares a volume and keeps its data in dataDir.
+func postgresImage(name, volume, dataDir string) image {
+	return image{
+		name:     name,
+		packages: []string{"postgresql"},
+		setup: "ln -s /usr/lib/postgresql/*/bin/* /usr/local/bin/; rm -rf /usr/lib/postgresql/*/lib/bitcode; mkdir /docker-entrypoint-initdb.d; " +
+			"sed -i \"s/^#*listen_addresses.*/listen_addresses = '*'/\" /usr/share/postgresql/*/postgresql.conf.sample",
+		files: map[string]string{"usr/local/bin/docker-entrypoint.sh": "postgres-entrypoint.sh"},
+		user:  "postgres",
+		config: v1.Config{
+			Env:          []string{searchPath, "LANG=C.UTF-8", "PGDATA=" + dataDir},
+			Entrypoint:   []string{"docker-entrypoint.sh"},
+			Cmd:          []string{"postgres"},
+			Volumes:      map[string]struct{}{volume: {}},
+			ExposedPorts: map[string]struct{}{"5432/tcp": {}},
+			StopSignal:   "SIGINT",
+		},
+	}
 }
 
 // prometheusImage returns the Prometheus image. It omits promtool, which is large.
@@ -153,9 +159,14 @@ func (l *Lab) PushSoftware(ctx context.Context, names ...string) error {
 	return pushSoftware(ctx, l.Registry, remote.DefaultTransport, names...)
 }
 
-// pushSoftware pushes the named images, or all of them if names is empty.
+// pushSoftware pushes the named images, or those of the guestbook if names is empty. The image postgres18
+// has the directory layout of PostgreSQL 18, and the same programs as postgres.
 func pushSoftware(ctx context.Context, registry string, transport http.RoundTripper, names ...string) error {
-	for _, program := range applicationImages() {
+	images := applicationImages()
+	if len(names) > 0 {
+		images = append(images, postgresImage("postgres18", "/var/lib/postgresql", "/var/lib/postgresql/18/docker"))
+	}
+	for _, program := range images {
 		if len(names) > 0 && !slices.Contains(names, program.name) {
 			continue
 		}
