@@ -36,6 +36,7 @@ var differenceRules = []struct {
 		return slices.ContainsFunc(s.Task.Mounts, func(m swarm.Mount) bool { return m.Kind == swarm.MountTmpfs })
 	}},
 	{"default-restart", func(_ rendered, s swarm.Service) bool { return s.Restart.Implicit }},
+	{"unhealthy-restart", func(_ rendered, s swarm.Service) bool { return s.Task.Health != nil && len(s.Task.Health.Test) > 0 }},
 	{"completed-jobs", func(r rendered, s swarm.Service) bool {
 		awaits := func(d swarm.Dependency) bool { return d.Service == s.Name && d.Condition == swarm.ServiceCompleted }
 		return slices.ContainsFunc(r.Stack.Services, func(other swarm.Service) bool { return slices.ContainsFunc(other.DependsOn, awaits) })

@@ -105,7 +105,7 @@ func (g *generator) addService(name string) {
 		s.replicas = 2
 		s.keys["deploy"].(object)["replicas"] = 2
 	}
-	for _, feature := range []func(*service){g.process, g.environment, g.storage, g.network, g.publish, g.dependencies, g.restartPolicy, g.build} {
+	for _, feature := range []func(*service){g.process, g.environment, g.storage, g.network, g.publish, g.dependencies, g.slowStart, g.restartPolicy, g.build} {
 		feature(s)
 	}
 	g.services = append(g.services, s)
@@ -213,8 +213,8 @@ func (g *generator) dependencies(s *service) {
 		case g.chance(50):
 			continue
 		case g.chance(40):
-			condition, other.checked = "service_healthy", true
-			other.keys["healthcheck"] = object{"test": []string{"CMD", "/probe", "healthcheck"}, "interval": "2s", "retries": 100}
+			condition = "service_healthy"
+			g.awaitedCheck(other)
 		}
 		s.needs[other.name] = condition
 		follows := !other.job && g.chance(25)
@@ -225,6 +225,42 @@ func (g *generator) dependencies(s *service) {
 	}
 	if len(needs) > 0 {
 		s.keys["depends_on"] = needs
+	}
+}
+
+// awaitedCheck gives a service a health check with which Docker Compose starts its dependents only once it
+// is ready.
+func (g *generator) awaitedCheck(s *service) {
+	if s.awaited {
+		return
+	}
+	check := object{"test": []string{"CMD", "/probe", "healthcheck"}, "interval": "2s", "retries": 100}
+	switch g.IntN(3) {
+	case 0:
+		check["retries"], check["start_period"] = 1, "1m"
+	case 1:
+		check["interval"] = "5s"
+		s.setVariable(TemporaryServer)
+	}
+	s.checked, s.awaited, s.keys["healthcheck"] = true, true, check
+}
+
+// slowStart gives a service with data a check whose retries are used up long before it is ready.
+func (g *generator) slowStart(s *service) {
+	if !g.chance(15) {
+		return
+	}
+	volume := g.unique("slow")
+	g.declare("volumes", volume, nil)
+	s.add("volumes", volume+":/"+volume)
+	s.checked, s.keys["healthcheck"] = true, object{"test": []string{"CMD", "/probe", "healthcheck"}, "interval": "50ms", "retries": 1}
+}
+
+func (s *service) setVariable(name string) {
+	if list, is := s.keys["environment"].([]string); is {
+		s.keys["environment"] = append(list, name+"=yes")
+	} else {
+		s.keys["environment"].(object)[name] = "yes"
 	}
 }
 
@@ -295,12 +331,7 @@ func (g *generator) editFile() {
 }
 
 func (g *generator) editService() {
-	s := pick(g, g.daemons()...)
-	if list, is := s.keys["environment"].([]string); is {
-		s.keys["environment"] = append(list, g.unique("EDITED")+"=yes")
-	} else {
-		s.keys["environment"].(object)[g.unique("EDITED")] = "yes"
-	}
+	pick(g, g.daemons()...).setVariable(g.unique("EDITED"))
 	g.edits["compose.yaml"] = g.composeFile()
 }
 

@@ -45,6 +45,7 @@ type service struct {
 	needs    map[string]string // the conditions of depends_on, by service
 	follows  []*service        // the dependencies with restart: true
 	checked  bool              // it has a health check
+	awaited  bool              // another service waits for it to be healthy
 	job      bool              // it exits with code 0 soon after it starts
 	restarts bool              // its restart policy covers a crash
 }

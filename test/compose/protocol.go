@@ -8,6 +8,10 @@ const (
 	Port       = "7000" // TCP and UDP; the probe responds with the name of its service
 )
 
+// TemporaryServer names a variable that makes the probe start like a database on empty data: it passes its
+// health check at once, but listens only when it is ready.
+const TemporaryServer = "TEMPORARY_SERVER"
+
 // Hello identifies a container.
 type Hello struct {
 	Service string

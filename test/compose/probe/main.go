@@ -43,8 +43,13 @@ func main() {
 		os.Exit(exit)
 	}
 	service := os.Getenv("SERVICE")
-	listen(service)
-	serve(service)
+	open := sync.OnceFunc(func() { listen(service) })
+	if os.Getenv(compose.TemporaryServer) == "" {
+		open()
+	} else {
+		check(os.WriteFile(readyFile, nil, 0o644))
+	}
+	serve(service, open)
 }
 
 func check(err error) {
@@ -76,7 +81,8 @@ func listen(service string) {
 	}()
 }
 
-func serve(service string) {
+// serve calls open when the probe is ready.
+func serve(service string, open func()) {
 	conn, err := net.Dial("unix", path.Join(compose.ControlDir, compose.SocketName))
 	check(err)
 	in, out := json.NewDecoder(conn), json.NewEncoder(conn)
@@ -88,6 +94,7 @@ func serve(service string) {
 			os.Exit(*request.Exit)
 		}
 		if request.Ready {
+			open()
 			check(os.WriteFile(readyFile, nil, 0o644))
 		}
 		for _, name := range request.Paths {
