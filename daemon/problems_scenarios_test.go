@@ -226,6 +226,7 @@ var problemScenarios = map[status.Code]problemScenario{
 	}, cronSucceeds},
 
 	// Data.
+	"data-incomplete":    always(func(c *problemCluster) { c.task(0).Status.Incomplete = "/data" }),
 	"volume-faulty":      always(func(c *problemCluster) { c.Volumes[0].Fault = swarm.VolumeMissing }),
 	"volume-unavailable": always(func(c *problemCluster) { c.Volumes[0].Node = "removed" }),
 	"failover-running": always(func(c *problemCluster) {

@@ -11,6 +11,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/util/codec"
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/nodeagent/converge"
+	"github.com/gitswarm/gitswarm/nodeagent/internal/firststart"
 	"github.com/gitswarm/gitswarm/nodeagent/network"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -298,9 +299,13 @@ func (w *worker) start(ctx context.Context) error {
 	}
 	defer release()
 
-	if _, err := w.agent.config.Runtime.Start(ctx, w.id); err != nil {
+	first := w.openFirstStart(ctx, firststart.Begin)
+	defer w.watchFirstStart(first)
+	pid, err := w.agent.config.Runtime.Start(ctx, w.id)
+	if err != nil {
 		return err
 	}
+	w.noteFirstStart(first, pid, true)
 	opening := w.portCheck()
 	if len(opening.ports) > 0 {
 		defer w.probes.Go(func() { w.awaitListening(opening) })

@@ -104,6 +104,9 @@ func (minimal) SetAside(context.Context, swarm.VolumeID, string) error { return 
 func (minimal) PutBack(context.Context, swarm.VolumeID, string) error  { return errUnsupported }
 func (minimal) ForgetAside(swarm.VolumeID, string) error               { return errUnsupported }
 func (minimal) AsideCopies() ([]swarm.AsideCopy, error)                { return nil, errUnsupported }
+func (minimal) WritableMounts(context.Context, swarm.TaskID) (map[string]string, error) {
+	return nil, nil
+}
 func (minimal) Reload(context.Context, swarm.TaskID, []swarm.File, map[swarm.Digest][]byte, string) error {
 	return errUnsupported
 }

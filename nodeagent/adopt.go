@@ -7,6 +7,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/nodeagent/converge"
+	"github.com/gitswarm/gitswarm/nodeagent/internal/firststart"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -41,10 +42,10 @@ func (a *Agent) adopt(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("list containers: %w", err)
 	}
-	fenced := make(map[swarm.TaskID]bool)
+	fenced, pids := make(map[swarm.TaskID]bool), make(map[swarm.TaskID]int)
 	for _, f := range found {
 		a.adopted(f.ID).find(f)
-		fenced[f.ID] = f.Exit != nil && f.Exit.Fenced
+		fenced[f.ID], pids[f.ID] = f.Exit != nil && f.Exit.Fenced, f.Pid
 	}
 	for i := range held.Assignment.Tasks {
 		task := held.Assignment.Tasks[i]
@@ -53,6 +54,9 @@ func (a *Agent) adopt(ctx context.Context) error {
 		interrupted := w.seen.Recovering && (w.seen.Container == converge.Absent || w.seen.Lost)
 		if a.config.Rebooted || fenced[task.ID] || interrupted { // the latter: the daemon restarted before it had revived the task
 			w.revive()
+		} else if w.seen.Container == converge.Running {
+			w.first = w.openFirstStart(ctx, firststart.Resume)
+			w.noteFirstStart(w.first, pids[task.ID], false)
 		}
 	}
 	return nil

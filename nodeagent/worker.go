@@ -2,6 +2,7 @@ package nodeagent
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/security/redact"
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/nodeagent/converge"
+	"github.com/gitswarm/gitswarm/nodeagent/internal/firststart"
 	"github.com/gitswarm/gitswarm/nodeagent/network"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -43,6 +45,8 @@ type worker struct {
 	slow     bool               // preparingDelay has passed
 	hooked   bool               // pre_stop has run
 	reloaded time.Time          // when its program last got new files
+	prepared time.Time          // when its entrypoint finished creating a database
+	first    *firststart.Start  // of an adopted container, until run watches it
 	specAt   uint64             // the number of the task's last reload when spec was read
 	starting bool               // its container may begin to write at any moment
 	lease    time.Duration      // when its lease expires, by the runtime's lease clock
@@ -66,6 +70,7 @@ func (w *worker) run(ctx context.Context) {
 	defer end()
 	defer w.stopProbing()
 	defer time.AfterFunc(preparingDelay, w.reportSlowPreparation).Stop()
+	w.watchFirstStart(w.first)
 	for {
 		verb, status, say := w.decide()
 		if say && verb == converge.Start && status == (swarm.TaskStatus{State: swarm.TaskPrepared}) {
@@ -254,7 +259,7 @@ func (w *worker) notify() {
 // keepProbing probes the container's health while it runs and has a check.
 func (w *worker) keepProbing(ctx context.Context) {
 	w.mu.Lock()
-	probe := w.known && w.seen.Container == converge.Running && w.seen.Check != nil && !w.seen.Unhealthy()
+	probe := w.known && w.seen.Container == converge.Running && w.seen.Check != nil && !w.seen.Unhealthy() && !w.seen.Initializing
 	if !probe || w.unprobe != nil {
 		w.mu.Unlock()
 		if !probe {
@@ -263,10 +268,7 @@ func (w *worker) keepProbing(ctx context.Context) {
 		return
 	}
 	ctx, w.unprobe = context.WithCancel(ctx)
-	check, started := *w.seen.Check, w.seen.Started
-	if w.reloaded.After(started) {
-		started = w.reloaded
-	}
+	check, started := *w.seen.Check, slices.MaxFunc([]time.Time{w.seen.Started, w.reloaded, w.prepared}, time.Time.Compare)
 	w.mu.Unlock()
 
 	w.probes.Go(func() { w.probe(ctx, check, started) })
@@ -308,7 +310,7 @@ func (w *worker) probe(ctx context.Context, check swarm.Healthcheck, started tim
 			w.mu.Unlock()
 			return
 		}
-		w.seen.Health = w.seen.Health.After(check, started, result)
+		w.seen.Health = w.seen.AfterProbe(w.task.Startup, check, started, result, func() bool { return listensOnNetwork(w.endpoint.NetNS) })
 		w.mu.Unlock()
 		poke(w.wake)
 	}

@@ -133,6 +133,8 @@ func (s *judgement) overtime(st *replica) *failure {
 	if !last.Status.State.Running() {
 		f.environment = true
 		f.why += ": " + reason(last)
+	} else if !last.healthy() && last.Status.Message != "" {
+		f.why += ": " + reason(last)
 	}
 	return f
 }

@@ -49,7 +49,7 @@ func (s *judgement) proven(sv *service, t *task) (bool, time.Time) {
 		watched := s.converged(t.Rollout) || !t.healthy() // else a rollback brought it, and a commit cut that short
 		return watched || s.passedMonitor(sv, t), time.Time{}
 	}
-	if !t.healthy() || t.Reloads() {
+	if !t.healthy() || t.Reloads() || t.Status.Incomplete != "" { // only an operator can accept incomplete data
 		return false, time.Time{}
 	}
 	until := s.since(later(t.Status.Healthy, t.Status.Reloaded)).Add(sv.policy().Monitor)

@@ -136,7 +136,7 @@ func (s *judgement) recovered() bool {
 func (s *judgement) replicaRecovered(st *replica) bool {
 	sv, goal := st.service, st.service.goal()
 	if keeper := s.keeper(st, goal); keeper != nil {
-		return !sv.ends && keeper.healthy() && s.passedMonitor(sv, keeper)
+		return !sv.ends && keeper.healthy() && keeper.Status.Incomplete == "" && s.passedMonitor(sv, keeper)
 	}
 	attempted := st.any(func(t *task) bool { return s.same(t, goal) })
 	return s.satisfied(st, goal) || !attempted && !s.continuesStartup(st)

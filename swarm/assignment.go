@@ -1,6 +1,9 @@
 package swarm
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // Assignment is all that one node must run, at one raft index. A node's agent
 // keeps the last one and acts on it alone: what is not in it must not be
@@ -62,6 +65,21 @@ type AssignedTask struct {
 	Depth int `cbor:"190,keyasint,omitempty"`
 	// DependsOn is that of its service. Managers order first starts; the node orders those after a reboot.
 	DependsOn []Dependency `cbor:"191,keyasint,omitempty"`
+
+	Startup Startup `cbor:"360,keyasint,omitzero" json:",omitzero"`
+}
+
+// Startup tells a node how to treat a replica's container until it first serves.
+type Startup struct {
+	// Deadline is the progress deadline of a service that has data, and otherwise zero. A container that
+	// has never passed its health check is not stopped sooner, because it may be importing or recovering.
+	Deadline time.Duration `cbor:"1,keyasint,omitempty"`
+	// Awaited is set if another service waits for this one to be healthy.
+	Awaited bool `cbor:"2,keyasint,omitempty"`
+	// DataDirs are the paths in the container that its first start is expected to fill.
+	DataDirs []string `cbor:"3,keyasint,omitempty"`
+	// Generation is that of the task. A restart by an operator accepts data that is incomplete.
+	Generation uint64 `cbor:"4,keyasint,omitempty"`
 }
 
 // AssignedNetwork is a network that a node must have.

@@ -245,6 +245,10 @@ type TaskStatus struct {
 	// Unready is set while a task in TaskHealthy cannot serve: its node rebooted, and the new
 	// container is not healthy yet. State cannot express that, because it only grows.
 	Unready bool `cbor:"150,keyasint,omitempty"`
+
+	// Incomplete is a directory in the running container whose data may be incomplete, because the
+	// container that first filled it ended before it served.
+	Incomplete string `cbor:"360,keyasint,omitempty" json:",omitempty"`
 }
 
 // Cause says who is to blame for a failure. What the content caused is

@@ -107,7 +107,7 @@ func newStackParts(view cluster, stack swarm.StackName, facts func(swarm.Digest)
 			told.Stopping.Grace = -1
 		}
 		told.TakesPorts, told.GivesPorts = record.TakesPorts(), record.GivesPorts()
-		told.LogOwner = record.LogOwner()
+		told.LogOwner, told.Startup.Generation = record.LogOwner(), task.Generation
 		s.tasks[task.Node] = append(s.tasks[task.Node], told)
 		if task.Desired == swarm.DesiredDrain && task.Status.State.Live() && !task.Status.Drained {
 			s.draining = append(s.draining, task.ID)

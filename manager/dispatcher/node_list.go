@@ -97,6 +97,9 @@ func (s *session) compatibleNodes(nodes []swarm.AssignedNode) []swarm.AssignedNo
 // that the node's agent does not support.
 func (s *session) partOf(b *stackIndex, stack swarm.StackName) swarm.Assignment {
 	part := b.parts[stack].part(s.node, b.isOn(s.node))
+	if s.level < swarm.ChangeLevel {
+		part = withoutStartups(part)
+	}
 	if s.level < swarm.ConditionsLevel {
 		part = withoutLogOwners(part)
 	}

@@ -180,6 +180,8 @@ func sanitized(s swarm.TaskStatus) swarm.TaskStatus {
 		State: s.State, Exit: s.Exit, Message: strings.ToValidUTF8(shorten.Prefix(s.Message, maxMessage), "?"),
 		Cause: s.Cause, Pulled: s.Pulled, OOM: s.OOM, OOMKills: s.OOMKills, Reloads: s.Reloads, Unready: s.Unready,
 		Output: strings.ToValidUTF8(s.Output[:min(len(s.Output), swarm.MaxPreStartOutput)], "?"),
+
+		Incomplete: strings.ToValidUTF8(shorten.Prefix(s.Incomplete, maxMessage), "?"),
 	}
 }
 
@@ -191,7 +193,7 @@ func isNews(known, report swarm.TaskStatus) bool {
 	}
 	return report.State > known.State || report.Message != known.Message || report.Unready != known.Unready ||
 		report.Pulled != known.Pulled || report.Cause != known.Cause || report.Reloads > known.Reloads ||
-		report.OOMKills > known.OOMKills
+		report.OOMKills > known.OOMKills || report.Incomplete != known.Incomplete
 }
 
 // reportedStatus returns what is stored of an agent's report about a task.

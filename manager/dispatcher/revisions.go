@@ -17,9 +17,11 @@ type revisionCache struct {
 
 type serviceSummary struct {
 	name      string
+	spec      swarm.Digest
 	manifest  swarm.Digest
 	depth     int // see swarm.AssignedTask.Depth
 	dependsOn []swarm.Dependency
+	startup   swarm.Startup
 }
 
 // load returns the services of a rendered stack, or none for the empty digest.
@@ -38,9 +40,12 @@ func (c *revisionCache) load(ctx context.Context, blobs Blobs, content swarm.Dig
 	if err != nil {
 		return nil, fmt.Errorf("read rendered stack %s: %w", content, err)
 	}
-	depths := make(map[string]int)
+	depths, awaited := make(map[string]int), awaitedServices(&stack)
 	for _, service := range stack.Services {
-		services = append(services, serviceSummary{service.Name, service.Task.Manifest, depthOf(&stack, service.Name, depths), service.DependsOn})
+		services = append(services, serviceSummary{
+			name: service.Name, spec: service.Spec, manifest: service.Task.Manifest, startup: startupOf(&service, awaited[service.Name]),
+			depth: depthOf(&stack, service.Name, depths), dependsOn: service.DependsOn,
+		})
 	}
 
 	c.mu.Lock()
@@ -66,8 +71,8 @@ func depthOf(stack *swarm.Stack, name string, depths map[string]int) int {
 }
 
 // withDepths sets the start order (Depth and DependsOn) of a stack's tasks from its accepted
-// revision. If that revision cannot be loaded, the tasks still run. However, they stop and start in
-// no particular order when their node reboots.
+// revision, and their Startup from the revision that they run. If a revision cannot be loaded, the
+// tasks still run. However, they stop and start in no particular order when their node reboots.
 func (d *Dispatcher) withDepths(ctx context.Context, view cluster, stack swarm.StackName, parts stackParts) stackParts {
 	if len(parts.tasks) == 0 {
 		return parts
@@ -77,15 +82,29 @@ func (d *Dispatcher) withDepths(ctx context.Context, view cluster, stack swarm.S
 	if err != nil && ctx.Err() == nil {
 		d.log.Warn("failed to determine task stop order", "stack", stack, "err", err)
 	}
+	healthy, _ := d.specs.revisions.load(ctx, d.config.Blobs, record.Healthy.Content) // the accepted revision stands in
+	byName, formerByName := summariesByName(services), summariesByName(healthy)
+	for _, tasks := range parts.tasks {
+		for i := range tasks {
+			task := &tasks[i]
+			service, found := byName[task.Service.Name()]
+			task.Depth, task.DependsOn = service.depth, service.dependsOn
+			if former := formerByName[task.Service.Name()]; !found || service.spec != task.Spec && former.spec == task.Spec {
+				service = former
+			}
+			if !task.Run && !task.Job {
+				service.startup.Generation = task.Startup.Generation
+				task.Startup = service.startup
+			}
+		}
+	}
+	return parts
+}
+
+func summariesByName(services []serviceSummary) map[string]serviceSummary {
 	byName := make(map[string]serviceSummary, len(services))
 	for _, service := range services {
 		byName[service.name] = service
 	}
-	for _, tasks := range parts.tasks {
-		for i := range tasks {
-			service := byName[tasks[i].Service.Name()]
-			tasks[i].Depth, tasks[i].DependsOn = service.depth, service.dependsOn
-		}
-	}
-	return parts
+	return byName
 }

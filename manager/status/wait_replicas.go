@@ -11,6 +11,9 @@ import (
 // judgeServices evaluates what runs now, while no rollout does.
 func (w wait) judgeServices(r swarm.StackRecord) (Outcome, bool) {
 	name := fmt.Sprintf("%s: %s", r.Name, Target(r).Revision.Short())
+	if outcome, found := w.incompleteDataOutcome(r); found {
+		return outcome, true
+	}
 	waits, final := w.unsettled(r)
 	switch {
 	case w.lostToRollback(r):

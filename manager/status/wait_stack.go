@@ -188,6 +188,9 @@ func (w wait) judgeRollout(r swarm.StackRecord) (Outcome, bool) {
 	case swarm.PhaseHealthy:
 		return w.judgeServices(r)
 	case swarm.PhaseProgressing:
+		if outcome, found := w.incompleteDataOutcome(r); found {
+			return outcome, true
+		}
 		// The first `up` does not wait for the monitor period: there is nothing to roll back to.
 		served := !slices.ContainsFunc(rollout.Verifications, func(v swarm.Verification) bool { return !v.Served })
 		if w.goal.Accepted && r.Applied.Local() && r.Healthy.Content == "" && served {

@@ -374,6 +374,9 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[meta]("Changes"):         swarm.ChangeLevel,
 		fieldOf[row]("Change"):           swarm.ChangeLevel,
 
+		fieldOf[swarm.TaskStatus]("Incomplete"): swarm.ChangeLevel,
+		fieldOf[swarm.AssignedTask]("Startup"):  swarm.ChangeLevel,
+
 		fieldOf[Command]("UpdateJoints"):    swarm.ChangeLevel,
 		fieldOf[AcceptStack]("Joint"):       swarm.ChangeLevel,
 		fieldOf[swarm.StackRecord]("Joint"): swarm.ChangeLevel,

@@ -54,6 +54,10 @@ type Observed struct {
 	Log           string   // why its lines do not reach their receiver; empty if they do
 
 	Recovering bool // it was revived after a reboot and has not been healthy since
+
+	FirstStart   bool   // its container began on empty data and has not served yet
+	Initializing bool   // during that, a database's entrypoint is creating the data, and health checks wait
+	Incomplete   string // see swarm.TaskStatus
 }
 
 // Refusal is why a task could not be prepared or started.

@@ -59,6 +59,33 @@ func (h Health) After(check swarm.Healthcheck, started time.Time, p Probe) Healt
 	return h
 }
 
+// AfterProbe is Health.After with the two exceptions for a container that has never passed its check.
+//
+// A success that comes before Docker's first probe may be from a temporary server, which only accepts
+// local clients. Where that matters, it counts only if the container listens on the network. And
+// failures do not end a container with data before its deadline.
+func (o Observed) AfterProbe(startup swarm.Startup, check swarm.Healthcheck, started time.Time, p Probe, listens func() bool) Health {
+	next := o.Health.After(check, started, p)
+	reloaded := o.Last.State == swarm.TaskHealthy && !o.Last.Unready
+	switch {
+	case o.Health.Passed, reloaded:
+	case p.Exit == 0:
+		early := p.At.Before(started.Add(dockerFirstProbe(check)))
+		next.Passed = !early || !startup.Awaited && !o.FirstStart || listens()
+	case next.failed(check) && p.At.Before(started.Add(startup.Deadline)):
+		next.Failed--
+	}
+	return next
+}
+
+// dockerFirstProbe returns how long after its start Docker Engine 25 and later first probe a container.
+func dockerFirstProbe(check swarm.Healthcheck) time.Duration {
+	if check.StartPeriod > 0 {
+		return cmp.Or(check.StartInterval, defaultStartInterval)
+	}
+	return cmp.Or(check.Interval, defaultInterval)
+}
+
 // NextProbe returns when to probe next; last is when the last probe ended, or
 // zero. A container that has not passed yet is asked at once and then ever
 // more rarely, so that one that is quick to start is healthy quickly.

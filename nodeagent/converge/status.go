@@ -19,6 +19,9 @@ func Status(want *swarm.AssignedTask, seen Observed) swarm.TaskStatus {
 	if status.State.Running() && seen.OOMKills > 0 {
 		status.OOMKills, status.Message = seen.OOMKills, withOOMKills(status.Message, seen.OOMKills)
 	}
+	if status.State.Running() {
+		status.Incomplete = seen.Incomplete
+	}
 	status.Reloads = seen.Last.Reloads
 	if status.State == swarm.TaskHealthy {
 		status.Reloads = seen.Reload
@@ -38,6 +41,9 @@ func derive(want *swarm.AssignedTask, seen Observed) swarm.TaskStatus {
 	switch {
 	case seen.Container == Exited && seen.Refused == nil:
 		return exited(asked, seen)
+
+	case seen.Container == Running && seen.Initializing:
+		return swarm.TaskStatus{State: swarm.TaskStarting, Message: "is initializing its database"}
 
 	case seen.Container == Running:
 		if seen.Check == nil && seen.Fetched && seen.Silent == "" || seen.Health.Passed {

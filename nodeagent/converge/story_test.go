@@ -23,6 +23,8 @@ var update = flag.Bool("update", false, "rewrite the expected parts of the stori
 //	gone                                 it no longer does
 //	saved                                and that is on disk
 //	check key=value…                     the spec has a health check
+//	startup deadline=1m|awaited          the task's Startup
+//	listen                               the container begins to listen on the network
 //	wait 3s                              time passes
 //	probe 1 "text"                       a probe ends
 //	exit 1 [oom]                         the container ends by itself
@@ -44,6 +46,8 @@ type node struct {
 	want       *swarm.AssignedTask
 	seen       Observed
 	check      *swarm.Healthcheck
+	startup    swarm.Startup
+	listens    bool
 	refuse     *Refusal
 	start, now time.Time
 	told       strings.Builder
@@ -63,6 +67,14 @@ func (n *node) happen(t *testing.T, event string) {
 	case "check":
 		n.check = checkOf(t, words[1:])
 		return
+	case "startup":
+		if deadline, found := strings.CutPrefix(words[1], "deadline="); found {
+			n.startup.Deadline = durationOf(t, deadline)
+		}
+		n.startup.Awaited = words[1] == "awaited"
+		return
+	case "listen":
+		n.listens = true
 	case "wait":
 		n.now = n.now.Add(durationOf(t, words[1]))
 	case "probe":
@@ -134,7 +146,8 @@ func (n *node) end(code int, oom bool) {
 }
 
 func (n *node) probe(t *testing.T, code, output string) {
-	n.seen.Health = n.seen.Health.After(*n.check, n.seen.Started, Probe{At: n.now, Exit: numberOf(t, code), Output: output})
+	result := Probe{At: n.now, Exit: numberOf(t, code), Output: output}
+	n.seen.Health = n.seen.AfterProbe(n.startup, *n.check, n.seen.Started, result, func() bool { return n.listens })
 	next := n.seen.Health.NextProbe(*n.check, n.seen.Started, n.now)
 	fmt.Fprintf(&n.told, "    next probe %s after the start\n", next.Sub(n.seen.Started))
 }

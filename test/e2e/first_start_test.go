@@ -1,0 +1,98 @@
+package e2e
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// The import stops halfway until the test creates /tmp/continue in the container.
+const gatedImport = `sql() { psql -v ON_ERROR_STOP=1 -U postgres -c "$1"; }
+sql 'CREATE TABLE item AS SELECT generate_series(1, 30) AS id'
+touch /tmp/halfway
+until [ -e /tmp/continue ]; do sleep 0.1; done
+sql 'INSERT INTO item SELECT generate_series(31, 60)'
+`
+
+func (w *world) untilImportIsHalfway() {
+	w.t.Helper()
+	w.until("the import is halfway", func() bool {
+		_, exit := w.Run(w.t.Context(), "exec", "shop/db", "--", "test", "-e", "/tmp/halfway")
+		return exit == 0
+	})
+}
+
+func (w *world) expectItems(want string) {
+	w.t.Helper()
+	got := w.run(0, "exec", "shop/db", "--", "psql", "-qAt", "-U", "postgres", "-c", "SELECT count(*) FROM item")
+	if strings.TrimSpace(got) != want {
+		w.t.Fatalf("the table has %s rows, want %s", strings.TrimSpace(got), want)
+	}
+}
+
+// The temporary server passes the check, and the migration is not retried. The image has PostgreSQL 18's layout.
+func TestMigrationWaitsForTheImportThroughADaemonRestart(t *testing.T) {
+	must(t, shared.PushSoftware(t.Context(), "postgres18"))
+	w := begin(t, map[string]string{"shop/init/import.sh": gatedImport, "shop/compose.yaml": `services:
+  db:
+    image: REGISTRY/postgres18:debian
+    environment: {POSTGRES_PASSWORD: example}
+    volumes: ["data:/var/lib/postgresql", "./init:/docker-entrypoint-initdb.d:ro"]
+    healthcheck: {test: pg_isready, interval: 200ms, retries: 1}
+    ` + instant + `
+  migrate:
+    image: REGISTRY/postgres18:debian
+    environment: {PGPASSWORD: example}
+    command: [psql, -h, db, -U, postgres, -c, "DELETE FROM item WHERE id > 50"]
+    depends_on: {db: {condition: service_healthy}}
+    deploy: {mode: replicated-job, restart_policy: {condition: none}}
+volumes: {data: {}}
+`})
+	w.untilImportIsHalfway()
+	w.kill()
+	_, err := w.StartDaemon(t.Context())
+	must(t, err)
+	w.untilImportIsHalfway()
+	expect(t, "the reason for the wait", w.run(0, "ps", "shop"), "is initializing its database")
+	w.run(0, "exec", "shop/db", "--", "touch", "/tmp/continue")
+	w.wait(w.first, 0)
+	w.expectItems("50")
+}
+
+func TestInterruptedImportIsNoSuccessUntilItIsRepeatedOrAccepted(t *testing.T) {
+	must(t, shared.PushSoftware(t.Context(), "postgres"))
+	w := begin(t, map[string]string{"shop/init/import.sh": gatedImport + "[ ! -e /tmp/fail ]\n", "shop/compose.yaml": `services:
+  db:
+    image: REGISTRY/postgres:debian
+    environment: {POSTGRES_PASSWORD: example}
+    volumes: ["data:/var/lib/postgresql/data", "./init:/docker-entrypoint-initdb.d:ro"]
+    deploy: {update_config: {monitor: 0s}, restart_policy: {delay: 100ms}}
+volumes: {data: {}}
+`})
+	interrupt := func() (advice []string) {
+		t.Helper()
+		w.untilImportIsHalfway()
+		w.run(0, "exec", "shop/db", "--", "touch", "/tmp/fail", "/tmp/continue")
+		output := w.run(2, "status", "--wait", "--timeout", "90s")
+		expect(t, "the outcome", output, "the first start of db.1 was cut short")
+		for _, match := range regexp.MustCompile("`gitswarm ([^`]*)`").FindAllStringSubmatch(output, 4) {
+			advice = append(advice, match[1])
+		}
+		if len(advice) != 4 {
+			t.Fatalf("want three commands to start over and one to keep the data:\n%s", output)
+		}
+		return advice
+	}
+
+	for _, command := range interrupt()[:3] {
+		w.run(0, strings.Fields(command)...)
+	}
+	keep := interrupt()[3] // the import has started over
+	w.run(0, strings.Fields(keep)...)
+	w.run(0, "status", "--wait", "--timeout", "90s")
+	w.until("the database accepts connections", func() bool {
+		_, exit := w.Run(t.Context(), "exec", "shop/db", "--", "pg_isready")
+		return exit == 0
+	})
+	w.expectItems("60")
+}
