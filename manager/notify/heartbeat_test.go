@@ -66,7 +66,7 @@ func TestFailingReceiverIsAProblemUntilItIsRepaired(t *testing.T) {
 		"removed":     func(l *leader) { _ = l.RemoveReceiver(l.Context(), "ops", "ana") },
 		"not leading": func(l *leader) { l.stop() },
 	} {
-		withLeader(t, &fakeWebhook{statusCodes: []int{500, 500, 500, 500, 500}}, func(l *leader) {
+		withLeader(t, &fakeWebhook{statusCodes: []int{503, 503, 503, 503, 503}}, func(l *leader) {
 			l.fail("shop")
 			l.advance(4 * time.Minute)
 			l.want("failing", len(l.Failing()), 1)

@@ -292,9 +292,10 @@ func TestUndeliveredNotificationsExpire(t *testing.T) {
 		l.fail("shop")
 		l.hook.waitFor(l.T, 1)
 		l.do(store.Command{At: l.Store.Now().Add(25 * time.Hour), PutGrants: &store.PutGrants{}})
-		l.advance(time.Minute)
-		l.want("requests", len(l.hook.calls()), 1)
+		l.advance(2 * time.Minute)
+		l.want("messages", l.received("ops"), "failed shop; warning")
 		l.want("pending notifications", l.Receivers()[0].Waiting, 0)
+		l.want("problem", l.Receivers()[0].Problem, "missed 1 alert: deliveries failed for a day")
 	})
 }
 

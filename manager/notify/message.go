@@ -6,6 +6,7 @@ import (
 	"mime"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/internal/util/shorten"
@@ -74,6 +75,27 @@ func newMessage(r swarm.Receiver, box swarm.Outbox) message {
 	return m
 }
 
+// briefMessage is a message without reasons and details, which can be long and quote anything.
+func briefMessage(r swarm.Receiver, box swarm.Outbox) message {
+	r.Reasons = false
+	m := newMessage(r, box)
+	m.ID += "-brief"
+	m.Text = m.Title + "\nThe full alert could not be delivered. Run `gitswarm status` for details."
+	for i := range m.News {
+		m.News[i].Detail, m.News[i].Affects = "", ""
+	}
+	return m
+}
+
+// rejectionNotice stands in for an alert, and contains nothing from it but the time.
+func rejectionNotice(r swarm.Receiver, box swarm.Outbox) message {
+	const title = "an alert could not be delivered"
+	return message{
+		ID: newMessage(r, box).ID + "-notice", Title: title, Text: title + "\nRun `gitswarm status` for details.",
+		News: []item{{At: box.News[0].At.UTC(), Event: swarm.NewsWarning, Detail: title}},
+	}
+}
+
 var placeholderPattern = lazyregexp.New(`\{\{ *([a-z]*) *\}\}`)
 
 // renderTemplate expands placeholders such as "{{title}}" in a custom webhook body. If contentType
@@ -111,13 +133,17 @@ const maxChatLen = 1900
 
 var mentionPattern = lazyregexp.New(`(^|[^\pL\pN_])@(\pL)`)
 
-// escapeForChat escapes and truncates text for Slack and compatible services. It neutralizes
+// escapeForChat escapes text for Slack and compatible services. It neutralizes
 // mentions, so that a commit author's name cannot ping a whole channel.
 func escapeForChat(text string) string {
 	text = mentionPattern.ReplaceAllString(text, "$1@\u200b$2")
-	text = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;").Replace(text)
-	if runes := []rune(text); len(runes) > maxChatLen {
-		text = shorten.Bytes(string(runes), len(string(runes[:maxChatLen])))
-	}
-	return text
+	return strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;").Replace(text)
 }
+
+// chatText escapes and truncates text.
+func chatText(text string) string {
+	runes := []rune(escapeForChat(text))
+	return shorten.Bytes(string(runes), len(string(runes[:min(len(runes), maxChatLen)])))
+}
+
+func fitsChat(text string) bool { return utf8.RuneCountInString(escapeForChat(text)) <= maxChatLen }

@@ -52,7 +52,7 @@ func TestTemplateIsEscapedOnlyForJSON(t *testing.T) {
 }
 
 func TestLongTextIsTruncatedByRunes(t *testing.T) {
-	for limit, shorten := range map[int]func(string) string{1900: escapeForChat, 200: excerpt} {
+	for limit, shorten := range map[int]func(string) string{1900: chatText, 200: excerpt} {
 		fits := strings.Repeat("é", limit)
 		if shorten(fits) != fits || shorten(fits+"é") != fits+"…" {
 			t.Errorf("text is not truncated at %d runes", limit)

@@ -72,6 +72,11 @@ type deliveryState struct {
 	since    time.Time   // of the first of those failures
 	lastErr  string      // error of the last failed attempt
 	retryAt  time.Time   // earliest time of the next attempt
+	missed   missedAlerts
+}
+
+func (s *deliveryState) forgetFailures() {
+	*s = deliveryState{inFlight: s.inFlight, sent: s.sent, missed: s.missed}
 }
 
 func (s *deliveryState) recordFailure(now time.Time, err error) {
@@ -152,14 +157,16 @@ func (n *Notifier) evaluate(ctx, sendCtx context.Context, contents Contents, wg 
 	}
 	nextRun = sooner(nextRun, now.Add(checkInterval))
 	next := swarm.Told{States: states, Boxes: make(map[string]swarm.Outbox), Version: notified.Version}
+	expired := make(map[string]int)
 	for _, r := range receivers {
 		box := news.DropExpired(notified.Boxes[r.Name], now)
+		expired[r.Name] = waiting(notified.Boxes[r.Name]) - waiting(box)
 		for _, alert := range found {
 			if alert.Concerns(r) {
 				box = news.Enqueue(box, alert.Notification)
 			}
 		}
-		if len(box.News) != len(notified.Boxes[r.Name].News) || box.More != notified.Boxes[r.Name].More {
+		if expired[r.Name] > 0 || waiting(box) != waiting(notified.Boxes[r.Name]) {
 			next.Boxes[r.Name] = box
 		}
 	}
@@ -176,12 +183,17 @@ func (n *Notifier) evaluate(ctx, sendCtx context.Context, contents Contents, wg 
 
 	inProgress := news.UnderWay(view.Stacks())
 	for _, r := range receivers {
+		if count := expired[r.Name]; count > 0 {
+			n.recordMissed(r.Name, count, "deliveries failed for a day")
+		}
 		if box := notified.Boxes[r.Name]; len(box.News) > 0 {
 			nextRun = sooner(nextRun, n.sendIfDue(sendCtx, wg, r, box, inProgress))
 		}
 	}
 	return nextRun
 }
+
+func waiting(box swarm.Outbox) int { return len(box.News) + box.More }
 
 // sooner returns the earlier of two times, where zero means never.
 func sooner(a, b time.Time) time.Time {
@@ -214,30 +226,24 @@ func (n *Notifier) sendIfDue(ctx context.Context, wg *sync.WaitGroup, r swarm.Re
 		return due
 	}
 	state.inFlight = true
-	wg.Go(func() { n.deliver(ctx, r, state) })
+	d := delivery{Notifier: n, receiver: r, persistent: state.failures >= failingCount}
+	wg.Go(func() { n.deliver(ctx, d, state) })
 	return time.Time{}
 }
 
-// deliver sends one message to a receiver. Before sending, it records in the Raft log which
-// notifications the message contains. Afterwards, it records that they were delivered.
-func (n *Notifier) deliver(ctx context.Context, r swarm.Receiver, state *deliveryState) {
-	var sent swarm.Outbox
-	err := n.updateOutbox(ctx, r.Name, func(box swarm.Outbox) (updated swarm.Outbox) {
-		updated, sent = news.BeginSend(box)
-		return updated
-	})
-	if err == nil && len(sent.News) > 0 {
-		if _, err = n.send(ctx, r, newMessage(r, sent)); err == nil {
-			n.ack(ctx, r.Name, sent)
-		}
-	}
+// deliver runs a delivery, and decides when the next one may start.
+func (n *Notifier) deliver(ctx context.Context, d delivery, state *deliveryState) {
+	split, err := d.run(ctx)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	state.inFlight = false
 	n.changed.Notify()
 	now := n.Store.Now()
 	if err == nil {
-		*state = deliveryState{sent: append(state.sent[max(len(state.sent)-10, 0):], now)}
+		state.forgetFailures()
+		if !split { // the parts of a batch count as one message
+			state.sent = append(state.sent[max(len(state.sent)-10, 0):], now)
+		}
 		return
 	}
 	state.retryAt = now.Add(backoff.Delay(minBackoff, maxBackoff, state.failures))
@@ -245,7 +251,7 @@ func (n *Notifier) deliver(ctx context.Context, r swarm.Receiver, state *deliver
 	if busy, ok := errors.AsType[*retryafter.BusyError](err); ok {
 		state.retryAt = now.Add(time.Until(busy.Until))
 	}
-	n.Log.Warn("failed to send notifications; will retry", "receiver", r.Name, "err", err)
+	n.Log.Warn("failed to send notifications; will retry", "receiver", d.receiver.Name, "err", err)
 }
 
 // ack removes the delivered notifications from an outbox, retrying until ctx is canceled.

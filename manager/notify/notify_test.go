@@ -30,6 +30,8 @@ type fakeWebhook struct {
 	retryAfter  string        // header of those responses
 	latency     time.Duration // of the in-memory transport's responses
 	got         []call
+
+	judge func(body string) int // optional: the status of the other responses
 }
 
 type call struct {
@@ -56,6 +58,8 @@ func (c *fakeWebhook) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Retry-After", c.retryAfter)
 		w.WriteHeader(c.statusCodes[0])
 		c.statusCodes = c.statusCodes[1:]
+	} else if c.judge != nil {
+		w.WriteHeader(c.judge(string(body)))
 	}
 	io.WriteString(w, "seen "+r.URL.RequestURI()+" with "+r.Header.Get("Authorization"))
 }

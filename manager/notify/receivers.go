@@ -14,6 +14,7 @@ import (
 	"unicode"
 
 	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
+	"github.com/gitswarm/gitswarm/internal/util/prose"
 	"github.com/gitswarm/gitswarm/manager/news"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -24,15 +25,17 @@ import (
 // the leader knows the errors.
 func (n *Notifier) Receivers() []swarm.ReceiverStatus {
 	view := n.Store.View()
-	boxes := view.Told().Boxes
+	boxes, now := view.Told().Boxes, n.Store.Now()
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	var all []swarm.ReceiverStatus
 	for _, r := range view.Receivers() {
-		box := boxes[r.Name]
-		status := swarm.ReceiverStatus{Receiver: r, Waiting: len(box.News) + box.More}
+		status := swarm.ReceiverStatus{Receiver: r, Waiting: waiting(boxes[r.Name])}
 		if state := n.deliveries[r.Name]; state != nil {
 			status.Problem = state.lastErr
+			if missed := state.missed; state.failures == 0 && missed.recent(now) {
+				status.Problem = fmt.Sprintf("missed %s: %s", prose.Plural(missed.count, "alert"), missed.reason)
+			}
 		}
 		all = append(all, status)
 	}
@@ -42,25 +45,60 @@ func (n *Notifier) Receivers() []swarm.ReceiverStatus {
 // failingCount is the number of consecutive failures that make a receiver a problem.
 const failingCount = 3
 
-// Failing returns the receivers to which this leader's deliveries keep failing.
+// Failing returns the receivers to which this leader's deliveries keep failing, and those that have
+// missed alerts.
 func (n *Notifier) Failing() (all []status.FailingReceiver) {
-	receivers := n.Store.View().Receivers()
+	receivers, now := n.Store.View().Receivers(), n.Store.Now()
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, r := range receivers {
-		if state := n.deliveries[r.Name]; state != nil && state.failures >= failingCount {
+		state := n.deliveries[r.Name]
+		if state == nil {
+			continue
+		}
+		if state.failures >= failingCount {
 			all = append(all, status.FailingReceiver{Name: r.Name, Error: state.lastErr, Since: state.since})
+		}
+		if missed := state.missed; missed.recent(now) {
+			all = append(all, status.FailingReceiver{Name: r.Name, Error: missed.reason, Since: missed.first, Missed: missed.count})
 		}
 	}
 	return all
 }
 
-// forgetFailures ends the problem and the backoff of a receiver that has responded or was replaced.
+// missedAlerts counts the alerts that were given up for a receiver.
+type missedAlerts struct {
+	count       int
+	reason      string // for the last one
+	first, last time.Time
+}
+
+// missedRetention is how long a missed alert remains a problem.
+const missedRetention = 24 * time.Hour
+
+func (m missedAlerts) recent(now time.Time) bool {
+	return m.count > 0 && now.Sub(m.last) < missedRetention
+}
+
+func (n *Notifier) recordMissed(name string, count int, reason string) {
+	n.Log.Warn("gave up delivering alerts", "receiver", name, "count", count, "reason", reason)
+	now := n.Store.Now()
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	missed := &n.stateOf(name).missed
+	if !missed.recent(now) {
+		*missed = missedAlerts{first: now}
+	}
+	missed.count, missed.reason, missed.last = missed.count+count, reason, now
+}
+
+// forgetFailures ends the problems and the backoff of a receiver that has responded or was replaced.
 func (n *Notifier) forgetFailures(name string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if state := n.deliveries[name]; state != nil && state.failures > 0 {
-		*state = deliveryState{inFlight: state.inFlight, sent: state.sent}
+	if state := n.deliveries[name]; state != nil && state.failures+state.missed.count > 0 {
+		state.forgetFailures()
+		state.missed = missedAlerts{}
 		n.changed.Notify()
 	}
 }

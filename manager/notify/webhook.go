@@ -70,6 +70,14 @@ func redact(text string, r swarm.Receiver) string {
 	return text
 }
 
+// responseError is a webhook's error response.
+type responseError struct {
+	status int
+	text   string
+}
+
+func (e *responseError) Error() string { return e.text }
+
 // sendWebhook delivers m in an HTTP request.
 func (n *Notifier) sendWebhook(ctx context.Context, r swarm.Receiver, m message) (string, error) {
 	req, err := newRequest(ctx, r, m)
@@ -87,7 +95,7 @@ func (n *Notifier) sendWebhook(ctx context.Context, r swarm.Receiver, m message)
 	case resp.StatusCode >= 300 && resp.StatusCode < 400:
 		return "", errors.New(result + "; redirects are not followed, so use the redirect target as the URL")
 	case resp.StatusCode < 200 || resp.StatusCode >= 300:
-		return "", errors.New(result)
+		return "", &responseError{resp.StatusCode, result}
 	}
 	return result, nil
 }
@@ -114,7 +122,7 @@ func newRequest(ctx context.Context, r swarm.Receiver, m message) (*http.Request
 	case r.Kind == swarm.ReceiverHeartbeat:
 		return asHeartbeat(req), nil
 	case r.Kind == swarm.ReceiverSlack:
-		body, err = json.Marshal(map[string]string{"text": escapeForChat(m.Text)})
+		body, err = json.Marshal(map[string]string{"text": chatText(m.Text)})
 	case r.Body != "":
 		body, err = m.renderTemplate(r.Body, req.Header.Get("Content-Type"))
 	default:

@@ -160,6 +160,10 @@ func (s *fakeSMTP) serve(conn net.Conn) {
 			for lines.Scan() && lines.Text() != "." {
 				msg.WriteString(lines.Text() + "\n")
 			}
+			if strings.Contains(msg.String(), "spam") {
+				fmt.Fprint(conn, "554 5.7.1 message content rejected\r\n")
+				continue
+			}
 			s.messages <- msg.String()
 			fmt.Fprint(conn, "250 queued\r\n")
 		case "QUIT":
@@ -170,7 +174,14 @@ func (s *fakeSMTP) serve(conn net.Conn) {
 				fmt.Fprint(conn, "530 authentication required\r\n")
 				continue
 			}
-			fmt.Fprint(conn, "250 OK\r\n")
+			switch {
+			case strings.HasPrefix(rest, "TO:<gone@"):
+				fmt.Fprint(conn, "550 5.1.1 user unknown\r\n")
+			case strings.HasPrefix(rest, "TO:<full@"):
+				fmt.Fprint(conn, "452 4.2.2 mailbox full\r\n")
+			default:
+				fmt.Fprint(conn, "250 OK\r\n")
+			}
 		}
 	}
 }
