@@ -116,8 +116,8 @@ func (s *httpSession) refs() (*packp.AdvRefs, error) {
 	}
 	s.base = &url.URL{Scheme: final.Scheme, Host: final.Host, Path: path}
 
-	adv := packp.NewAdvRefs()
-	if err := adv.Decode(io.LimitReader(s.body(response), maxAdvertised)); err != nil {
+	adv, err := readAdvertisement(s.body(response))
+	if err != nil {
 		return nil, s.cause(err)
 	}
 	return adv, nil

@@ -238,7 +238,9 @@ func checkFormat(folder string) error {
 		return err
 	}
 	for _, m := range formats.FindAllSubmatch(config, -1) {
-		if value := string(bytes.ToLower(m[2])); value != "sha1" && value != "files" {
+		if value := string(bytes.ToLower(m[2])); value == "sha256" {
+			return fmt.Errorf("%w: %w", errSettled, errSHA256)
+		} else if value != "sha1" && value != "files" {
 			return fmt.Errorf("%w: its %s is %s: only sha1 and files are supported", errSettled, m[1], value)
 		}
 	}

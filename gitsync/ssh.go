@@ -193,12 +193,11 @@ func (s *sshSession) run(service, path string) (err error) {
 }
 
 func (s *sshSession) refs() (*packp.AdvRefs, error) {
-	adv := packp.NewAdvRefs()
-	// The decoder reads one line at a time, so the rest of the stream stays.
-	if err := adv.Decode(&io.LimitedReader{R: s.stdout, N: maxAdvertised}); err != nil {
-		return nil, s.cause(err)
+	adv, err := readAdvertisement(s.stdout)
+	if err != nil && !errors.Is(err, errSHA256) {
+		err = s.cause(err)
 	}
-	return adv, nil
+	return adv, err
 }
 
 func (s *sshSession) ask(request []byte) (io.ReadCloser, error) {

@@ -174,7 +174,7 @@ func (a submoduleAccess) explain(err error, where location, id plumbing.Hash, re
 	switch {
 	case errors.Is(err, errNoSuchCommit):
 		return unusable("is pinned to commit %.12s, but %s does not have it: push the commit to a branch there, or pin another", id, where)
-	case errors.Is(err, pack.ErrRefused):
+	case errors.Is(err, pack.ErrRefused), errors.Is(err, errSHA256):
 		return unusable("cannot be fetched from %s: %v", where, err)
 	case errors.Is(err, errRedirect):
 		return unusable("is at %s, but that address redirects elsewhere: put the new address into .gitmodules", where)
