@@ -208,14 +208,18 @@ func (p *statusPass) postDue(ctx context.Context) {
 	p.Log.Warn("failed to report commit status; will retry", "source", p.source.ID, "err", err)
 }
 
-// postQueued begins with the newest commit, for which someone is most likely waiting.
-func (p *statusPass) postQueued(ctx context.Context) error {
+// postQueued begins with the newest commit, for which someone is most likely waiting. A status that the
+// forge rejects, for example because its commit has GitHub's maximum of 1,000, does not delay the others.
+func (p *statusPass) postQueued(ctx context.Context) (rejection error) {
 	p.progress.Commits = slices.Clone(p.progress.Commits) // the store shares them
 	for i, revision := range slices.Backward(p.progress.Commits) {
 		controller.Step(ctx, 0)
 		open, err := p.update(ctx, revision)
 		if p.isGone(ctx, revision, err) {
 			p.Log.Warn("the forge no longer accepts statuses for a commit", "source", p.source.ID, "revision", revision, "err", err)
+		} else if errors.Is(err, forge.ErrInvalid) && rejection == nil {
+			rejection = err
+			continue
 		} else if err != nil {
 			return err
 		} else if open {
@@ -223,7 +227,7 @@ func (p *statusPass) postQueued(ctx context.Context) error {
 		}
 		p.progress.Commits = slices.Delete(p.progress.Commits, i, i+1)
 	}
-	return nil
+	return rejection
 }
 
 // isGone reports whether an error means that a force-push has removed an earlier commit. Forges respond to an

@@ -2,6 +2,7 @@ package feedback
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -131,6 +132,23 @@ func TestPendingCommitIsMarkedSuperseded(t *testing.T) {
 		advance(time.Hour)
 		h.wantLog("no longer accepts")
 		equal(t, "recorded error", h.source().Unreported, "")
+	})
+}
+
+func TestCommitAtTheStatusLimitBlocksNoOther(t *testing.T) {
+	run(t, func(t *testing.T, h *harness) {
+		h.forge.Kind = "github"
+		const config = "commit_status: {forge: github}"
+		first := h.push(config, "shop")
+		h.report()
+		for range 1000 {
+			h.forge.Say(strings.Repeat("2", 40), forgetest.Said{Context: "gitswarm", State: "pending"})
+		}
+		h.push(config, "shop")
+		advance(settle)
+		h.wantStatuses(first, pending, "gitswarm error: c-1: superseded by main@2222222 (c-2)")
+		contains(t, "recorded error", h.source().Unreported, "maximum number of statuses")
+		h.wantLog("will retry")
 	})
 }
 

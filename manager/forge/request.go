@@ -162,7 +162,8 @@ func (r *Repository) do(ctx context.Context, api string, req request, body []byt
 func responseError(req *http.Request, resp *http.Response, permission string) error {
 	data, _ := io.ReadAll(io.LimitReader(resp.Body, maxErrorSize)) // a partial message is good enough
 	var body struct {
-		Message any `json:"message"`
+		Message any   `json:"message"`
+		Errors  []any `json:"errors"`
 	}
 	_ = json.Unmarshal(data, &body) // fall back to the status code
 	text := fmt.Sprint(body.Message)
@@ -172,7 +173,7 @@ func responseError(req *http.Request, resp *http.Response, permission string) er
 	}
 	msg := req.URL.Host + " returned " + resp.Status
 	if body.Message != nil {
-		msg += fmt.Sprintf(": %.200s", text)
+		msg += fmt.Sprintf(": %.200s", text+validationDetails(body.Errors))
 	}
 	switch resp.StatusCode {
 	case http.StatusNotFound:
@@ -187,6 +188,20 @@ func responseError(req *http.Request, resp *http.Response, permission string) er
 		return &invalidError{msg}
 	}
 	return errors.New(msg)
+}
+
+// validationDetails returns the causes in an error response of GitHub, whose message is only
+// "Validation Failed". A cause has either a message, or a field and a code.
+func validationDetails(causes []any) (text string) {
+	for _, cause := range causes {
+		switch fields, _ := cause.(map[string]any); {
+		case fields["message"] != nil:
+			text += fmt.Sprintf(": %v", fields["message"])
+		case fields["field"] != nil:
+			text += fmt.Sprintf(": %v is %v", fields["field"], fields["code"])
+		}
+	}
+	return text
 }
 
 // maxRetryAfter is the longest delay that a forge can ask for.

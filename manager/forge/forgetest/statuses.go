@@ -99,6 +99,10 @@ func (f *Forge) createStatus(_ http.ResponseWriter, _ *http.Request, params []st
 		return http.StatusUnprocessableEntity, errorBody("Validation Failed")
 	case f.Kind == "github" && strings.ContainsFunc(status.Text, func(r rune) bool { return r > 0xFFFF }):
 		return http.StatusUnprocessableEntity, errorBody("Validation failed: Description doesn't accept 4-byte Unicode")
+	case f.Kind == "github" && f.countStatuses(params[0], status.Context) >= 1000:
+		return http.StatusUnprocessableEntity, map[string]any{"message": "Validation Failed", "errors": []any{map[string]any{
+			"resource": "Status", "code": "custom", "message": "This SHA and context has reached the maximum number of statuses.",
+		}}}
 	case f.Kind == "gitlab" && before >= 0 && status.State == "pending":
 		return http.StatusBadRequest, errorBody(`Cannot transition status via :enqueue from :pending (Reason(s): Status cannot transition via "enqueue")`)
 	}
@@ -108,4 +112,8 @@ func (f *Forge) createStatus(_ http.ResponseWriter, _ *http.Request, params []st
 		return http.StatusOK, f.statusJSON(params[0], status)
 	}
 	return http.StatusCreated, f.statusJSON(params[0], status)
+}
+
+func (f *Forge) countStatuses(commit, context string) int {
+	return len(slices.DeleteFunc(slices.Clone(f.statuses[commit]), func(s Said) bool { return s.Context != context }))
 }
