@@ -29,14 +29,20 @@ type StorageError struct {
 
 // hints maps S3 error codes to their remedies.
 var hints = map[string]string{
-	"AccessDenied":                 "check the access key's permissions",
+	"AccessDenied":                 "check the access key's permissions; without s3:ListBucket, a missing object is denied too",
 	"InvalidAccessKeyId":           "check the access key and the endpoint",
 	"SignatureDoesNotMatch":        "check the secret key",
 	"NoSuchBucket":                 "create the bucket first",
 	"AuthorizationHeaderMalformed": "check the region",
 	"PermanentRedirect":            "check the region and the endpoint",
 	"RequestTimeTooSkewed":         "check the node's clock",
+	"InvalidObjectState":           "restore the object from its archive storage class, and exclude the prefix from archiving",
+
+	"IllegalLocationConstraintException": "check the region", // if one of the two regions is opt-in
 }
+
+// wrongRegionCodes are the errors for a request that was sent to, or signed for, another region than the bucket's.
+var wrongRegionCodes = []string{"AuthorizationHeaderMalformed", "PermanentRedirect", "IllegalLocationConstraintException"}
 
 // Error implements error.
 func (e *StorageError) Error() string {
@@ -56,6 +62,9 @@ func (e *StorageError) Error() string {
 	text := fmt.Sprintf("%s: %s", e.Op, response.Code)
 	if message != response.Code {
 		text += fmt.Sprintf(": %.300s", message)
+	}
+	if response.Region != "" && slices.Contains(wrongRegionCodes, response.Code) {
+		return fmt.Sprintf("%s; check the endpoint, and pass --region %.40s", text, response.Region)
 	}
 	// Providers also use AccessDenied for quotas and unpaid bills, and say so in the message.
 	if hint := hints[response.Code]; hint != "" && (response.Code != "AccessDenied" || len(message) <= len("Access Denied")) {
