@@ -23,10 +23,14 @@ import (
 // the distribution specification, configurations are seldom over 100 KiB.
 const maxAnswer = 8 << 20
 
+// maxTagList bounds one page of tags. Google's registries may ignore the page size, and describe every
+// manifest of the repository in a few hundred bytes.
+const maxTagList = 64 << 20
+
 var (
 	errForeign  = errors.New("the registry refers to another host")
 	errInward   = errors.New("a public registry may not redirect to a private address")
-	errTooLarge = fmt.Errorf("the registry's response is larger than %d MiB", maxAnswer>>20)
+	errTooLarge = errors.New("the registry's response is too large")
 )
 
 // guard stands between the registry library and the network, once per registry.
@@ -48,7 +52,11 @@ func (g *guard) RoundTrip(request *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	g.noteTokenService(response)
-	response.Body = &bounded{ReadCloser: response.Body, left: maxAnswer}
+	body := &bounded{ReadCloser: response.Body, left: maxAnswer}
+	if strings.HasSuffix(origin(request).URL.Path, "/tags/list") {
+		body.left = maxTagList
+	}
+	response.Body = body
 	return response, nil
 }
 
