@@ -77,7 +77,7 @@ func (l *loading) variable(doc *document, node *yaml.Node, at, service string) {
 		l.refuse(where, at, service, "%v", err)
 		return
 	}
-	remedy := l.unsetRemedy()
+	remedy := l.unsetRemedy(unset.Name)
 	if unset.Reason == "" {
 		remedy += ", or give it a default (${" + unset.Name + ":-VALUE})"
 	}

@@ -246,7 +246,7 @@ func (c *conversion) content(task *swarm.TaskSpec, file swarm.File, section stri
 	case inline && from.Environment != "":
 		value, ok := c.model.Environment[from.Environment]
 		if !ok {
-			c.refuse(at, rule, "", "variable %s is not set; %s", from.Environment, c.unsetRemedy())
+			c.refuse(at, rule, "", "variable %s is not set; %s", from.Environment, c.unsetRemedy(from.Environment))
 			c.setCode(swarm.FindingUnsetVariable)
 			c.blameDotEnv(from.Environment)
 		}

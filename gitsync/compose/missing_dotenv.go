@@ -45,6 +45,6 @@ func (l *loading) mergeDotEnvProblems() {
 	list := prose.List(names, maxNamedVariables)
 	kept[first].Text = fmt.Sprintf("%s is not in git, so %s are not set; store them with %s", file, list, l.importCommand(file))
 	if tree != nil {
-		kept[first].Text = fmt.Sprintf("%s are not set; set them in %s, or export them and run `sudo -E gitswarm up`", list, file)
+		kept[first].Text = fmt.Sprintf("%s are not set; set them in %s, or export them and run %s", list, file, upWithVariables(names...))
 	}
 }

@@ -167,13 +167,19 @@ func (l *loading) importCommand(file string) string {
 }
 
 // unsetRemedy says how to provide a variable that is not set.
-func (l *loading) unsetRemedy() string {
+func (l *loading) unsetRemedy(name string) string {
 	file := inside(l.project.Dir, ".env")
 	if l.project.WorkTree != nil {
-		return "set it in " + file + ", or export it and run `sudo -E gitswarm up`"
+		return "set it in " + file + ", or export it and run " + upWithVariables(name)
 	}
 	return fmt.Sprintf("if its value is not in git, store it with %s; otherwise set it in %s or under this stack's variables: in gitswarm.yaml",
 		l.importCommand(file), file)
+}
+
+// upWithVariables returns the quoted command that passes variables of the shell to `up`. It names them,
+// because sudo-rs ignores -E.
+func upWithVariables(names ...string) string {
+	return "`sudo --preserve-env=" + strings.Join(names, ",") + " gitswarm up`"
 }
 
 // checkMountPasswords treats mount options as public if a password remains among them. Only SMB

@@ -152,3 +152,13 @@ func TestDockerfileOfAWorkTreeCanBeNamedWithPWD(t *testing.T) {
 		t.Errorf("got %v, %v", loaded.Stack.Services, err)
 	}
 }
+
+// Ubuntu's sudo-rs ignores `sudo -E`.
+func TestAdviceForUnsetVariablesNamesThemToSudo(t *testing.T) {
+	for keys, want := range map[string]string{"image: '${A:?}'": "A", "image: '${A:?}', user: '${B:?}'": "A,B"} {
+		_, err := loadWorkTree(t, "services: {web: {"+keys+"}}", &WorkTree{})
+		if want = "sudo --preserve-env=" + want + " gitswarm up"; err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
