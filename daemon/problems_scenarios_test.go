@@ -94,6 +94,9 @@ var problemScenarios = map[status.Code]problemScenario{
 	}),
 	"controller-stuck": always(func(c *problemCluster) { c.Controllers = []status.FailingController{{Name: "stacks", Stuck: true}} }),
 	"receiver-failing": always(func(c *problemCluster) { c.Receivers = []status.FailingReceiver{{Name: "ops", Error: "timed out"}} }),
+	"alerts-missed": always(func(c *problemCluster) {
+		c.Receivers = []status.FailingReceiver{{Name: "ops", Error: "400 Bad Request", Missed: 1}}
+	}),
 	// Nodes and the network.
 	"node-down":       always(func(c *problemCluster) { c.lose(3) }),
 	"node-off":        always(func(c *problemCluster) { c.lose(3).Availability = swarm.NodeDrained }),

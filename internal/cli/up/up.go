@@ -45,7 +45,7 @@ func Command(a *cli.App, daemon func() (Daemon, error)) *cobra.Command {
 			"local single-node cluster. It returns when the services are healthy, and prints their URLs. A change\n" +
 			"that fails is rolled back.\n\n" +
 			"If you name services, the command starts only those and their dependencies, and keeps the ones that\n" +
-			"already run. To use variables of your shell, run it with `sudo -E`.\n\n" +
+			"already run. To use variables of your shell, run it with `sudo --preserve-env=NAME,NAME`.\n\n" +
 			"The command needs root. It refuses remote clusters, clusters that it did not create, and clusters that\n" +
 			"follow git. Its exit codes are those of `gitswarm status --wait`.",
 		Example: "  gitswarm up\n  gitswarm up --watch\n  gitswarm up db cache\n  gitswarm up -f compose.yaml -f compose.dev.yaml -p shop-dev",
