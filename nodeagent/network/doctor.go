@@ -2,6 +2,7 @@ package network
 
 import (
 	"cmp"
+	"errors"
 
 	"github.com/google/nftables"
 	"golang.org/x/sys/unix"
@@ -20,10 +21,22 @@ type Finding = doctor.Finding
 // Doctor looks for what keeps the network of a host from working, and changes
 // nothing. HostNetNS and prefix are those of Options, with their defaults. Other
 // nodes send containers' traffic to the data port, and connect to others.
-func Doctor(hostNetNS, prefix string, dataPort uint16, others ...swarm.Port) (all []doctor.Finding, err error) {
-	err = namespace.Enter(cmp.Or(hostNetNS, "/proc/thread-self/ns/net"), func() error {
-		foreign, err := doctor.Firewall(cmp.Or(prefix, defaultPrefix), dataPort, others)
-		all = append(foreign, doctor.BridgeFilter(), examineFrames(), examineBalancing(), doctor.ConnectionTracking(), doctor.SCTP())
+func Doctor(hostNetNS, prefix string, dataPort uint16, others ...swarm.Port) ([]doctor.Finding, error) {
+	all, err := Firewall(hostNetNS, prefix, dataPort, others...)
+	return all, errors.Join(err, namespace.Enter(cmp.Or(hostNetNS, ownNamespace), func() error {
+		all = append(all, doctor.BridgeFilter(), examineFrames(), examineBalancing(), doctor.ConnectionTracking(), doctor.SCTP())
+		return nil
+	}))
+}
+
+const ownNamespace = "/proc/thread-self/ns/net"
+
+// Firewall is the part of Doctor that examines the host's firewall. It starts no process, and is
+// cheap enough to call periodically. A dataPort of 0 means that the node has no tunnels. Ports
+// with a Target are published ports.
+func Firewall(hostNetNS, prefix string, dataPort uint16, ports ...swarm.Port) (all []doctor.Finding, err error) {
+	err = namespace.Enter(cmp.Or(hostNetNS, ownNamespace), func() error {
+		all, err = doctor.Firewall(cmp.Or(prefix, defaultPrefix), dataPort, ports)
 		return err
 	})
 	return all, err

@@ -7,6 +7,15 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// The codes of findings that are not OK.
+const (
+	CodePortClosed     = "firewall-port-closed"      // the host's firewall drops connections to Port
+	CodePortUnfiltered = "firewall-port-unfiltered"  // Port is reachable although the host's firewall closes it
+	CodeForwardDropped = "firewall-drops-containers" // the host's firewall drops container traffic
 )
 
 // Finding is the result of one diagnostic check.
@@ -15,6 +24,10 @@ type Finding struct {
 	OK     bool
 	Text   string // description of the result
 	Remedy string // suggested fix if OK is false
+
+	Code   string     // stable identifier; only findings about the firewall have one
+	Port   swarm.Port // the affected port, if any
+	Outage bool       // the traffic is certainly dropped, whatever its source
 }
 
 // BridgeFilter checks whether bridged packets traverse iptables (br_netfilter).
