@@ -187,12 +187,12 @@ func layConduits(n names, cfg Config, g underlay, host *space, plans map[swarm.N
 		if !p.Encrypted {
 			continue
 		}
-		host.Rules[pick{From: p.bridge}] = n.mark()
+		host.Rules[pick{From: p.bridge}] = n.routeTable()
 		for address, via := range g.member[id].All() {
 			host.Table.add(encryptedOnly, address.String())
 			if edition, met := g.by[via]; met {
 				host.Table.add("remote", p.bridge+" . "+address.String())
-				host.Routes[route{n.mark(), netip.PrefixFrom(address, 32)}] = hop{Link: n.conduit(edition)}
+				host.Routes[route{n.routeTable(), netip.PrefixFrom(address, 32)}] = hop{Link: n.conduit(edition)}
 			}
 		}
 	}

@@ -59,7 +59,8 @@ func (n *Network) setTables(want *space) error {
 	if err := n.raiseCloseWait(have); err != nil {
 		return err
 	}
-	return n.kernel.apply("", slices.Concat(diffUplink(have), diffTable(n.names.table(), want.Table, have.Table), want.diffTable6(n.names.table6(), have), diffFrames(n.names, n.want, have)))
+	return n.kernel.apply("", slices.Concat(diffUplink(have), successorRules(want, have),
+		diffTable(n.names.table(), want.Table, have.Table), want.diffTable6(n.names.table6(), have), diffFrames(n.names, n.want, have)))
 }
 
 // setLinks makes the host's links and routes those of the layout. A bridge that

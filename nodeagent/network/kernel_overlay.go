@@ -14,8 +14,9 @@ import (
 )
 
 const (
-	rulePriority  = 10367 // between the rules for local addresses (0) and the main table (32766)
-	routeProtocol = 103   // marks routes as ours (rtm_protocol of rtnetlink(7): above 4 nobody has it unasked)
+	rulePriority    = 5167  // before Tailscale's rules (5210 to 5270), which take every reply to a tailnet address
+	oldRulePriority = 10367 // of earlier releases
+	routeProtocol   = 103   // marks routes as ours (rtm_protocol of rtnetlink(7): above 4 nobody has it unasked)
 )
 
 func (b *batch) addTunnel(c addTunnel) error {
@@ -177,7 +178,7 @@ func routeOf(p path, link int) *netlink.Route {
 	if p.Table != 0 {
 		r.Table = int(p.Table)
 	}
-	if p.Table == unix.RT_TABLE_LOCAL {
+	if p.local() {
 		r.Type = unix.RTN_LOCAL
 	}
 	if !p.Via.IsValid() {
@@ -190,7 +191,7 @@ func routeOf(p path, link int) *netlink.Route {
 
 func ruleOf(p pick, table uint32) *netlink.Rule {
 	r := netlink.NewRule()
-	r.Family, r.Priority, r.Mark, r.IifName, r.Table = p.family().sockets, rulePriority, p.Mark, p.From, int(table)
+	r.Family, r.Priority, r.Mark, r.IifName, r.Table = p.family().sockets, p.priority(), p.Mark, p.From, int(table)
 	return r
 }
 
@@ -278,8 +279,8 @@ func (k *linux) observeRoutesOf(f family, handle *netlink.Handle, byIndex map[in
 		return fmt.Errorf("list rules: %w", err)
 	}
 	for _, r := range rules {
-		if r.Priority == rulePriority && uint32(r.Table)&markBits == k.names.mark() {
-			s.Rules[pick{r.Mark, r.IifName, f.name == ip6.name}] = uint32(r.Table)
+		if old := r.Priority == oldRulePriority; (old || r.Priority == rulePriority) && uint32(r.Table)&markBits == k.names.routeTable() {
+			s.Rules[pick{r.Mark, r.IifName, f.name == ip6.name, old}] = uint32(r.Table)
 		}
 	}
 

@@ -189,8 +189,8 @@ func (g underlay) returns(n names, host *space, f family, p part, via netip.Addr
 	if p.covered {
 		mark |= coveredMark
 		through := n.mark() | coveredMark
-		host.Routes[route{through, netip.PrefixFrom(back.Via, 32)}] = hop{Link: n.conduit(g.by[via])}
-		host.Rules[pick{Mark: through}] = through
+		host.Routes[route{n.routeTableOf(through), netip.PrefixFrom(back.Via, 32)}] = hop{Link: n.conduit(g.by[via])}
+		host.Rules[pick{Mark: through}] = n.routeTableOf(through)
 		via = back.Via
 	}
 	if f.name == ip6.name {
@@ -200,7 +200,8 @@ func (g underlay) returns(n names, host *space, f family, p part, via netip.Addr
 	} else {
 		p.link.Stations.Set(back.Via, g.tunnelEnd(via))
 	}
-	host.Routes[route{mark, f.everywhere()}], host.Rules[pick{Mark: mark, IPv6: f.name == ip6.name}] = back, mark
+	table := n.routeTableOf(mark)
+	host.Routes[route{table, f.everywhere()}], host.Rules[pick{Mark: mark, IPv6: f.name == ip6.name}] = back, table
 	host.tableOf(f).Sets["origins"].Elements.Set(p.name+" . "+mac(meshAddress(via)), nft.Mark(int(mark)))
 }
 
@@ -295,6 +296,7 @@ func (t *table) leadBack(f family, n names) {
 	}}
 	t.Chains["returned"] = chain{Type: "filter", Hook: "prerouting", Priority: 100, Rules: []rule{ // NAT is at -100
 		newRule(from, setMark(0)),
+		newRule(connectionMarked(n.routeTable(), markBits), replaceMarkBits(n.mark())), // opened before an upgrade
 		newRule(append(back, markAsConnection())...),
 		newRule(append(back, toThisNode(), f.receiver().standIn(f.nobody))...),
 	}}

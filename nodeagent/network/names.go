@@ -55,9 +55,19 @@ func (n names) covered() string { return n.prefix + "meshc" }
 // conduit is the link with keys of an edition.
 func (n names) conduit(edition uint64) string { return fmt.Sprintf("%sw%d", n.prefix, edition%2) }
 
-// mark is that of a connection which came through another node, but for the
-// node's number. It is also the table by which encrypted networks are routed.
-func (n names) mark() uint32 { return 0x67000000 | fnv32(n.prefix)&0xff<<16 }
+// mark is that of a connection which came through another node, but for the node's number. It
+// leaves out coveredMark, and bits 16 to 23, which belong to Tailscale.
+func (n names) mark() uint32 {
+	id := fnv32(n.prefix)%127 + 1
+	return id&7<<24 | id>>3<<28
+}
+
+// routeTable is the table by which encrypted networks are routed. With the other bits of a mark, it
+// is the table for that mark. Releases that used oldRulePriority also used it as their mark.
+func (n names) routeTable() uint32 { return 0x67000000 | fnv32(n.prefix)&0xff<<16 }
+
+// routeTableOf returns the table for packets with a mark.
+func (n names) routeTableOf(mark uint32) uint32 { return n.routeTable() | mark&^markBits }
 
 func (n names) veth(task swarm.TaskID, network swarm.NetworkID) string {
 	return n.prefix + "v" + short(string(task)+" "+string(network))

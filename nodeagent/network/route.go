@@ -7,8 +7,6 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-
-	"golang.org/x/sys/unix"
 )
 
 // pick says which packets a routing table other than the main one is for: those
@@ -17,6 +15,14 @@ type pick struct {
 	Mark uint32
 	From string
 	IPv6 bool
+	Old  bool // it has oldRulePriority; only observed
+}
+
+func (p pick) priority() int {
+	if p.Old {
+		return oldRulePriority
+	}
+	return rulePriority
 }
 
 func (p pick) String() string {
@@ -56,12 +62,15 @@ type path struct {
 
 func (p path) family() family { return familyOf(p.To.Addr().Is6()) }
 
+// local reports whether the route gives the host an address.
+func (p path) local() bool { return p.To.Addr() == oneself }
+
 func (p path) to() string {
 	text := p.To.Addr().String()
 	if p.To.Bits() == 0 {
 		text = "default"
 	}
-	if p.Table == unix.RT_TABLE_LOCAL {
+	if p.local() {
 		text = "local " + text
 	}
 	if p.Via.IsValid() {
@@ -103,7 +112,7 @@ func (c addRoutes) String() string {
 		lines = append(lines, p.family().ip()+"route replace "+p.to())
 	}
 	for _, p := range c.picks() {
-		lines = append(lines, fmt.Sprintf("%srule add pref %d %s lookup %d", p.family().ip(), rulePriority, p, c.rules[p]))
+		lines = append(lines, fmt.Sprintf("%srule add pref %d %s lookup %d", p.family().ip(), p.priority(), p, c.rules[p]))
 	}
 	return strings.Join(lines, "\n")
 }
@@ -129,7 +138,7 @@ type delRoutes struct{ routing }
 func (c delRoutes) String() string {
 	var lines []string
 	for _, p := range c.picks() {
-		lines = append(lines, fmt.Sprintf("%srule del pref %d %s lookup %d", p.family().ip(), rulePriority, p, c.rules[p]))
+		lines = append(lines, fmt.Sprintf("%srule del pref %d %s lookup %d", p.family().ip(), p.priority(), p, c.rules[p]))
 	}
 	for _, p := range c.paths {
 		lines = append(lines, p.family().ip()+"route del "+p.to())
@@ -173,6 +182,17 @@ func newRoutes(want, have *space) []change {
 		}
 	}
 	return all
+}
+
+// successorRules lists the wanted rules if the host has an earlier release's. They must be there
+// before the tables change to the new marks, and lead to the routes that exist.
+func successorRules(want, have *space) []change {
+	for p := range have.Rules {
+		if p.Old {
+			return []change{addRoutes{routing{rules: want.Rules}}}
+		}
+	}
+	return nil
 }
 
 // announceNew announces the containers of a bridge's subnet that were not routed

@@ -73,6 +73,19 @@ func connectionMarked(bits, mask uint32) clause {
 	}}
 }
 
+// replaceMarkBits replaces the markBits of the connection's mark.
+func replaceMarkBits(bits uint32) clause {
+	const kept = ^uint32(markBits)
+	return clause{text: fmt.Sprintf("ct mark set ct mark & %#x | %#x", kept, bits), in: []expr.Any{
+		&expr.Ct{Key: expr.CtKeyMARK, Register: register},
+		&expr.Bitwise{
+			SourceRegister: register, DestRegister: register, Len: 4,
+			Mask: binaryutil.NativeEndian.PutUint32(kept), Xor: binaryutil.NativeEndian.PutUint32(bits),
+		},
+		&expr.Ct{Key: expr.CtKeyMARK, Register: register, SourceRegister: true},
+	}}
+}
+
 // markAsConnection gives the packet its connection's mark: routing looks at it.
 func markAsConnection() clause {
 	return clause{text: "meta mark set ct mark", in: []expr.Any{
