@@ -21,8 +21,8 @@ import (
 )
 
 // A build is connected to the host by a routed veth pair, and has an nftables table of its own. Set
-// manages neither. The link has the daemon's prefix, so the FORWARD rules that admit containers on
-// hosts with Docker, ufw or firewalld also admit builds.
+// manages neither. The link has the daemon's prefix, so the rules that let containers through the
+// host's firewall also admit builds.
 
 // New connections per second, and at once. At this rate, a build cannot fill the host's connection
 // tracking table with short connections.

@@ -26,7 +26,7 @@ func (c setIPv6) values() map[string]string {
 		conf + "accept_dad": "0", conf + "accept_ra": "0", conf + "accept_redirects": "0", conf + "autoconf": "0",
 		conf + "disable_ipv6": "0", // after those before it
 	}
-	if c.kind == "vxlan" {
+	if c.kind == "vxlan" || c.kind == gateKind {
 		values[conf+"addr_gen_mode"] = "1" // it has no address, not even a link-local one
 	}
 	if c.kind == "veth" {

@@ -161,7 +161,7 @@ func (n *Network) Destroy(ctx context.Context) error {
 		}
 	}
 	failed = errors.Join(failed, forwarding4(n.options.Dir).restore(n.kernel), forwarding6(n.options.Dir).restore(n.kernel), n.restoreCloseWait())
-	failed = errors.Join(failed, n.dropKeys(nil), n.savePaths(nil), n.removeDockerRules(ctx), n.sockets.Release())
+	failed = errors.Join(failed, n.dropKeys(nil), n.savePaths(nil), n.leaveFirewall(ctx), n.sockets.Release())
 
 	n.want, n.last = layout{}, Config{}
 	n.kernel.forget(n.kernel.known()...)

@@ -28,7 +28,9 @@ func diffLinks(want, have *space) [][]change {
 
 func diffLink(name string, want link, have *space) []change {
 	var all []change
-	add := map[string]change{"bridge": addBridge{name, want}, "vxlan": addTunnel{name, want}, "wireguard": addConduit{name, want}}[want.Kind]
+	add := map[string]change{
+		"bridge": addBridge{name, want}, "vxlan": addTunnel{name, want}, "wireguard": addConduit{name, want}, gateKind: addGateLink{name, want},
+	}[want.Kind]
 	there, ok := have.Links[name]
 	switch {
 	case !ok:

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gitswarm/gitswarm/nodeagent/network/doctor"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -21,55 +20,21 @@ const (
 			chain DOCKER-USER { }
 			chain FORWARD { type filter hook forward priority 0; policy drop; jump DOCKER-USER; }
 		}'`
-	firewalld = `nft 'table inet firewalld {
-			chain filter_PREROUTING {
+	// The daemon leaves hand-written rules alone.
+	handWritten = `nft 'table inet own {
+			chain early {
 				type filter hook prerouting priority 10; policy accept;
 				icmpv6 type { nd-router-advert, nd-neighbor-solicit } accept
 				meta nfproto ipv6 fib saddr . mark . iif oif missing drop
 			}
-			chain filter_IN_public_allow { tcp dport 22 accept; }
-			chain filter_IN_public { jump filter_IN_public_allow; meta l4proto { icmp, ipv6-icmp } accept; reject with icmpx admin-prohibited; }
-			chain filter_INPUT_ZONES { iifname "eth0" goto filter_IN_public; goto filter_IN_public; }
-			chain filter_INPUT {
-				type filter hook input priority 10; policy accept;
+			chain in {
+				type filter hook input priority 10; policy drop;
 				ct state { established, related } accept
-				ct status dnat accept
 				iifname "lo" accept
-				jump filter_INPUT_ZONES
-				ct state invalid drop
-				reject with icmpx admin-prohibited
+				meta l4proto { icmp, ipv6-icmp } accept
+				th dport { 8080, 51820, 51821 } accept
 			}
-			chain filter_FWD_public { reject with icmpx admin-prohibited; }
-			chain filter_FWD_trusted { accept; }
-			chain filter_FORWARD_ZONES { iifname "eth0" goto filter_FWD_public; }
-			chain filter_FORWARD {
-				type filter hook forward priority 10; policy accept;
-				ct state established,related accept
-				ct status dnat accept
-				iifname "lo" accept
-				jump filter_FORWARD_ZONES
-				ct state invalid drop
-				reject with icmpx admin-prohibited
-			}
-		}'`
-	// What ufw makes of its defaults; `ufw allow 22/tcp` was typed.
-	ufw = `nft 'table ip filter {
-			chain ufw-logging-deny { limit rate 3/minute log prefix "[UFW BLOCK] "; }
-			chain ufw-not-local { fib daddr type local return; limit rate 3/minute jump ufw-logging-deny; drop; }
-			chain ufw-user-input { tcp dport 22 counter accept; }
-			chain ufw-before-input {
-				iifname "lo" accept
-				ct state related,established accept
-				ct state invalid drop
-				meta l4proto icmp icmp type echo-request accept
-				udp sport 67 udp dport 68 accept
-				jump ufw-not-local
-				ip daddr 224.0.0.251 udp dport 5353 accept
-				jump ufw-user-input
-			}
-			chain INPUT { type filter hook input priority 0; policy drop; jump ufw-before-input; }
-			chain ufw-user-forward { }
-			chain FORWARD { type filter hook forward priority 0; policy drop; ct state related,established accept; jump ufw-user-forward; }
+			chain through { type filter hook forward priority 10; policy accept; ct state established,related accept; reject; }
 		}'`
 	legacy     = `iptables-legacy -P FORWARD DROP`
 	strictPath = `sysctl -qw net.ipv4.conf.all.rp_filter=1 net.ipv4.conf.default.rp_filter=1 net.ipv4.conf.eth0.rp_filter=1`
@@ -87,9 +52,8 @@ func TestWorksOnHostsAsOthersLeaveThem(t *testing.T) {
 		{"a kernel that lets only those in that it would answer by the same link", strictPath, nil, nil},
 		{"a kernel that lets those in that it would answer at all", loosePath, nil, nil},
 		{"Docker", docker, nil, nil},
-		{"firewalld", firewalld, []string{"forward chain inet firewalld filter_FORWARD", "input chain inet firewalld filter_INPUT"}, nil},
-		{"ufw", ufw, []string{"forward chain ip filter FORWARD", "input chain ip filter INPUT"}, nil},
-		{"iptables-legacy", legacy, []string{"forward chain of iptables-legacy"}, nil},
+		{"hand-written rules", handWritten, []string{"forward chain inet own through", "input chain inet own in"}, nil},
+		{"iptables-legacy", legacy, nil, nil},
 	} {
 		t.Run(c.what, func(t *testing.T) {
 			t.Parallel()
@@ -100,7 +64,7 @@ func TestWorksOnHostsAsOthersLeaveThem(t *testing.T) {
 			m.addIPv6()
 			for _, l := range m.hosts {
 				l.run("host", "sh", "-c", c.done)
-				check(t, l.network.ensureDockerRules(t.Context()))
+				check(t, l.network.followFirewall(t.Context()))
 			}
 			m.openShop(false)
 			m.follow(hostAt(3), c.found)
@@ -127,18 +91,18 @@ func TestRulesOfIPv6MatterOnceItIsUsed(t *testing.T) {
 	t.Parallel()
 	m := newShopCluster(t, false)
 	for _, l := range m.hosts {
-		l.run("host", "nft", `table ip6 filter {
-			chain INPUT { type filter hook input priority 0; policy drop; ct state established,related accept; meta l4proto icmpv6 accept; }
+		l.run("host", "nft", `table ip6 own {
+			chain INPUT { type filter hook input priority 0; policy drop; ct state established,related accept; meta l4proto icmpv6 accept; th dport 8080 accept; }
 			chain FORWARD { type filter hook forward priority 0; policy drop; }
 		}`)
 	}
 	m.follow(hostAt(3), nil)
 	m.useIPv6()
 	m.settle()
-	m.follow(hostAt(3), []string{"input chain ip6 filter INPUT"})
+	m.follow(hostAt(3), []string{"input chain ip6 own INPUT"})
 	m.config.Networks[0].IPv6 = dual("fd00:20::/64", "10.20.0.1")
 	m.settle()
-	m.follow(hostAt6(3), []string{"forward chain ip6 filter FORWARD"})
+	m.follow(hostAt6(3), []string{"forward chain ip6 own FORWARD"})
 	answerOn(t, m, m.sides()[1])
 }
 
@@ -152,50 +116,28 @@ func (t *cluster) follow(host string, names []string) {
 	for _, l := range t.hosts {
 		wrong := l.diagnosis()
 		for _, name := range names {
-			f, found := wrong[name]
-			if !found {
+			if wrong[name] == nil {
 				t.t.Fatalf("the doctor does not know %s", name)
 			}
-			l.run("host", "sh", "-ec", firewalls+strings.ReplaceAll(f.Remedy, "firewall-cmd", "firewalld"))
+			l.run("host", "sh", "-ec", strings.Join(wrong[name], "\n"))
 		}
-		for name, f := range l.diagnosis() {
+		for name, remedies := range l.diagnosis() {
 			if strings.Contains(name, " chain ") {
-				t.t.Errorf("after %q: %s %s: %s", names, name, f.Text, f.Remedy)
+				t.t.Errorf("after %q: %s: %q", names, name, remedies)
 			}
 		}
 	}
 }
 
-// firewalls are the commands of firewalld and ufw as far as remedies go, by what they
-// make of them in the kernel.
-const firewalls = `
-	firewalld() {
-		case "$*" in
-		"--permanent --zone=trusted --add-interface=gs+") nft 'insert rule inet firewalld filter_FORWARD_ZONES iifname "gs*" goto filter_FWD_trusted' ;;
-		--permanent\ --add-port=*/*) at=${2#*=}; nft add rule inet firewalld filter_IN_public_allow ${at#*/} dport ${at%/*} accept ;;
-		--reload) ;;
-		*) false ;;
-		esac
-	}
-	ufw() {
-		case "$*" in
-		"route allow in on gs+") nft 'add rule ip filter ufw-user-forward iifname "gs*" accept' ;;
-		"route allow out on gs+") nft 'add rule ip filter ufw-user-forward oifname "gs*" accept' ;;
-		allow\ */*) nft add rule ip filter ufw-user-input ${2#*/} dport ${2%/*} accept ;;
-		*) false ;;
-		esac
-	}
-	`
-
-// diagnosis is what the doctor finds wrong with the host, by name.
-func (l *lab) diagnosis() map[string]doctor.Finding {
+// diagnosis returns the remedies for what the doctor finds wrong with the host, by name.
+func (l *lab) diagnosis() map[string][]string {
 	l.t.Helper()
 	all, err := Doctor(l.network.options.HostNetNS, l.network.options.Prefix, 4789, swarm.Port{Published: 2377, Protocol: swarm.TCP})
 	check(l.t, err)
-	wrong := map[string]doctor.Finding{}
+	wrong := map[string][]string{}
 	for _, f := range all {
 		if !f.OK {
-			wrong[f.Name] = f
+			wrong[f.Name] = append(wrong[f.Name], f.Remedy)
 		}
 	}
 	return wrong

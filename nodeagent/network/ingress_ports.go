@@ -30,7 +30,7 @@ func addPublishRules(t *table, f family) {
 	if f.name == ip6.name {
 		t.answerLoopback()
 	}
-	inbound := []rule{newRule(toThisNode(), jump("published"))}
+	inbound := []rule{toPublished()}
 	t.Chains["prerouting"] = chain{Type: "nat", Hook: "prerouting", Priority: -100, Rules: inbound}
 	t.Chains["output"] = chain{Type: "nat", Hook: "output", Priority: -100, Rules: inbound}
 
@@ -46,6 +46,11 @@ func addPublishRules(t *table, f family) {
 		// translates a neighbor's replies, but a container would not send its own there.
 		newRule(in("itself", f.saddr(), f.daddr()), published(), masquerade()),
 	)
+}
+
+// toPublished returns the rule that redirects the matching connections to published ports.
+func toPublished(match ...clause) rule {
+	return newRule(append(match, toThisNode(), jump("published"))...)
 }
 
 // front is the frontend of a published port, together with its backends.

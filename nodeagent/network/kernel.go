@@ -105,6 +105,8 @@ func (b *batch) do(c change) error {
 		return b.addBridge(c)
 	case addPair:
 		return b.addPair(c)
+	case addGateLink:
+		return b.addGateLink(c)
 	case addTunnel:
 		return b.addTunnel(c)
 	case setIPv6:

@@ -120,7 +120,7 @@ func (k *linux) observe6(handle *netlink.Handle, tunnels map[int]string, s *spac
 		forwarding := kernel.get(conf6 + "all/forwarding")
 		s.Alone4, s.Forward6 = forwarding == "", forwarding == "1"
 		for name, l := range s.Links {
-			if l.IPv6 = false; l.Kind == "bridge" || l.Kind == "vxlan" {
+			if l.IPv6 = false; l.Kind == "bridge" || l.Kind == "vxlan" || l.Kind == gateKind {
 				l.IPv6 = kernel.get(conf6+name+"/disable_ipv6") == "0"
 			}
 			s.Links[name] = l

@@ -62,7 +62,7 @@ func TestMain(m *testing.M) {
 		os.Exit(m.Run())
 	}
 	self := exec.Command("/proc/self/exe", append([]string{atOnce}, os.Args[1:]...)...) // go test -parallel comes later, and counts
-	self.Env = append(os.Environ(), childMark+"=new")
+	self.Env = append(os.Environ(), childMark+"=new", "DBUS_SYSTEM_BUS_ADDRESS="+testBus)
 	self.Stdin, self.Stdout, self.Stderr = os.Stdin, os.Stdout, os.Stderr
 	self.SysProcAttr = &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWNS | unix.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
 	err := self.Run()

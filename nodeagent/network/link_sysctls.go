@@ -23,7 +23,7 @@ func (l link) sysctls(name string) map[string]string {
 		// The ingress mesh carries packets from any source, including replies that are translated
 		// back to 127.0.0.1. nftables rules admit only the expected traffic.
 		return map[string]string{conf + "forwarding": "1", conf + "route_localnet": "1", conf + "rp_filter": "2", conf + "accept_redirects": "0"}
-	case l.Kind == "wireguard":
+	case l.Kind == "wireguard", l.Kind == gateKind:
 		return map[string]string{conf + "forwarding": "1", conf + "rp_filter": "2", conf + "accept_redirects": "0"}
 	}
 	return nil // bridge ports do not route

@@ -46,7 +46,7 @@ type laid struct {
 
 // link is a network device.
 type link struct {
-	Kind      string // "bridge", "veth", "vxlan" or "wireguard"
+	Kind      string // "bridge", "veth", "vxlan", "wireguard" or gateKind
 	Alias     string
 	MAC       string // empty means any
 	MTU       int    // bytes

@@ -216,6 +216,10 @@ func (k *linux) observeKind(handle *netlink.Handle, l netlink.Link, made *link) 
 	case *netlink.Bridge:
 		made.Strict = l.GroupFwdMask != nil && *l.GroupFwdMask == reservedGroups
 		made.Echo, err = observeEcho(handle, l)
+	case *netlink.Veth:
+		if out, in := k.names.gateLinks(); l.Name == out || l.Name == in {
+			made.Kind = gateKind
+		}
 	case *netlink.Vxlan:
 		made.VNI, made.Local = uint32(l.VxlanId), localOf(l)
 	case *netlink.Wireguard, *netlink.Tuntap:

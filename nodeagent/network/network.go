@@ -92,7 +92,8 @@ type Network struct {
 	optionalFailure string                     // see setOptionalLinks
 	peersChanged    chan struct{}              // wakes Probe
 
-	ledger *ledger
+	firewall hostFirewall
+	ledger   *ledger
 
 	reports      sync.Mutex         // guards the rest
 	told         []swarm.NodeKey    // see Keys
@@ -181,6 +182,9 @@ func Open(ctx context.Context, o Options) (_ *Network, err error) {
 	if err = errors.Join(err, n.kernel.refresh(ctx, append(spaces, ""), n.want)); err != nil {
 		return nil, fmt.Errorf("open network: %w", err)
 	}
+	if err = n.openFirewall(); err != nil {
+		return nil, fmt.Errorf("open network: %w", err)
+	}
 	return n, nil
 }
 
@@ -221,7 +225,8 @@ func (n *Network) Set(ctx context.Context, cfg Config) (reached Reached, err err
 
 func (n *Network) set(ctx context.Context, cfg Config) (Reached, error) {
 	n.undone = true
-	failed := errors.Join(n.kernel.refresh(ctx, n.kernel.dirtySpaces(), n.want), n.renewKeys(cfg))
+	failed := errors.Join(n.kernel.refresh(ctx, n.kernel.dirtySpaces(), n.want), n.renewKeys(cfg), n.inheritPorts(cfg))
+	n.firewall.gate = n.gateFor(cfg)
 	host := n.kernel.space("")
 	g := readUnderlay(n.names, cfg, n.keys, host, n.around)
 	g.useRelays(n.relays)
@@ -239,6 +244,7 @@ func (n *Network) set(ctx context.Context, cfg Config) (Reached, error) {
 	g.program, g.api, failed = program, cmp.Or(n.options.API, cfg.API), errors.Join(failed, err)
 	var turns dns.Changes
 	n.want = lay(n.names, cfg, g, n.options.MTU, host, n.want, &turns)
+	n.firewall.gate.lay(n.names, n.want.host)
 	n.fits = g.room(n.options.MTU, host)
 	if n.frameless {
 		n.want.host.Frames = nil
@@ -252,6 +258,7 @@ func (n *Network) set(ctx context.Context, cfg Config) (Reached, error) {
 	// The table comes before anything is attached: nothing else keeps the
 	// networks apart. What leads to other nodes is there before anybody is sent
 	// there, and goes when nobody is any more.
+	failed = errors.Join(failed, n.setGateLinks())
 	err = n.setTables(n.want.host.keeping(n.kernel.space("")))
 	if err == nil {
 		n.setOptionalLinks(cfg)

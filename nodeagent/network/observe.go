@@ -174,6 +174,7 @@ func shapes(f family) map[string]set {
 	}
 	maps.Copy(all, overlaySets(f))
 	maps.Copy(all, guardSets(f))
+	maps.Copy(all, gateSets(f))
 	maps.Copy(all, callerSets(f))
 	maps.Copy(all, forwarderSets())
 	return all

@@ -64,7 +64,7 @@ func (n *Network) Watch(ctx context.Context) error {
 		return nil
 	})
 	group.Go(func() error {
-		n.watchDocker(ctx)
+		n.watchFirewall(ctx)
 		return nil
 	})
 	return group.Wait()

@@ -7,9 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/google/nftables"
-	"github.com/google/nftables/expr"
-	"github.com/google/nftables/xt"
 	"golang.org/x/sys/unix"
 
 	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
@@ -45,14 +42,15 @@ func findingsFor(t *testing.T, ports []swarm.Port, commands ...[]string) (failed
 	return failed
 }
 
-// closedPorts extracts the list of blocked ports from the input chain finding.
+// closedPorts lists the ports of the findings.
 func closedPorts(failed []Finding) string {
+	var all []string
 	for _, f := range failed {
-		if list, found := strings.CutPrefix(f.Text, "drops incoming traffic to "); found && strings.HasPrefix(f.Name, "input chain") {
-			return strings.ReplaceAll(list, ",", "")
+		if f.Code == CodePortClosed {
+			all = append(all, portName(f.Port))
 		}
 	}
-	return ""
+	return strings.Join(all, " ")
 }
 
 // TestFirewallDetectsClosedPorts loads typical nftables rules into the kernel and checks two ports:
@@ -73,6 +71,8 @@ func TestFirewallDetectsClosedPorts(t *testing.T) {
 		{`ip saddr 172.16.0.0/12 accept`, ""},
 		{`ip saddr { 10.0.0.0/8, 192.0.2.1 } accept`, ""},
 		{`iifname "eth1" accept`, ""},
+		{`ip saddr . tcp dport { 10.0.0.1 . 2377 } accept; fib daddr type local udp dport 4789 accept`, ""},
+		{`ip saddr vmap { 10.0.0.1 : accept }`, ""},
 		{`ip saddr 192.0.2.1 drop; udp dport 4789 drop; accept`, "4789/udp"},
 		{`meta l4proto udp reject; limit rate 10/second accept`, "4789/udp"},
 	} {
@@ -88,7 +88,7 @@ func TestFirewallDetectsClosedPorts(t *testing.T) {
 
 // TestFirewallParsesIptablesRules covers the matches that only iptables generates.
 func TestFirewallParsesIptablesRules(t *testing.T) {
-	privileges.Require(t, privileges.Programs("iptables-nft"))
+	privileges.Require(t, privileges.Programs("iptables-nft", "iptables-legacy"))
 	for _, c := range []struct{ rules, closed string }{
 		{`-m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT`, "4789/udp 2377/tcp"},
 		{`-p udp -m conntrack --ctstate NEW -m udp --dport 4789 -j ACCEPT`, "4789/udp 2377/tcp"},
@@ -97,34 +97,18 @@ func TestFirewallParsesIptablesRules(t *testing.T) {
 		{`-p tcp -m multiport --dports 22,80 -j ACCEPT`, "4789/udp 2377/tcp"},
 		{`-p tcp -m multiport --dports 22,2300:2400,9000 -j ACCEPT`, "4789/udp"},
 		{`-p tcp -m multiport ! --dports 22,80 -j ACCEPT`, "4789/udp"},
-		{`-p udp -j REJECT; iptables-nft -A INPUT -j ACCEPT`, "4789/udp"},
+		{`-p udp -j REJECT; $i -A INPUT -j ACCEPT`, "4789/udp"},
+		{`-p udp --sport 123 -j ACCEPT; $i -A INPUT -p tcp -m state --state NEW --dport 2377 -j ACCEPT`, "4789/udp"},
+		{`-p udp ! --dport 4000:5000 -j ACCEPT; $i -A INPUT ! -p udp -s 10.0.0.0/8 -j ACCEPT`, "4789/udp"},
+		{`; $i -N a; $i -A a -p udp -j RETURN; $i -A a -j ACCEPT; $i -A INPUT -j a`, "4789/udp"},
+		{`; $i -N a; $i -A INPUT -p udp -g a; $i -A INPUT -j ACCEPT`, "4789/udp"},
+		{`-m recent --rcheck -j DROP; $i -A INPUT -j NFQUEUE`, ""},
 	} {
-		got := closedPorts(findings(t, []string{"sh", "-ec", "iptables-nft -P INPUT DROP; iptables-nft -A INPUT " + c.rules}))
-		if got != c.closed {
-			t.Errorf("%s: got closed ports %q, want %q", c.rules, got, c.closed)
-		}
-	}
-}
-
-// Up to version 1.8.7, which Ubuntu 22.04 ships, iptables-nft encodes port matches as xtables
-// extensions.
-func TestFirewallParsesXtablesPortMatches(t *testing.T) {
-	accepts := func(name string, info xt.InfoAny) *nftables.Rule {
-		return &nftables.Rule{Exprs: []expr.Any{&expr.Match{Name: name, Info: info}, &expr.Verdict{Kind: expr.VerdictAccept}}}
-	}
-	for _, c := range []struct {
-		rule *nftables.Rule
-		port swarm.Port
-		want bool
-	}{
-		{accepts("tcp", &xt.Tcp{DstPorts: [2]uint16{2377, 2377}}), swarm.Port{Published: 2377, Protocol: swarm.TCP}, true},
-		{accepts("tcp", &xt.Tcp{DstPorts: [2]uint16{22, 80}}), swarm.Port{Published: 2377, Protocol: swarm.TCP}, false},
-		{accepts("udp", &xt.Udp{DstPorts: [2]uint16{4000, 5000}}), swarm.Port{Published: 4789, Protocol: swarm.UDP}, true},
-		{accepts("udp", &xt.Udp{DstPorts: [2]uint16{4000, 5000}, InvFlags: xt.UdpInvDestPorts}), swarm.Port{Published: 4789, Protocol: swarm.UDP}, false},
-	} {
-		a := arrival{port: c.port, state: stateNew, rules: map[string][]*nftables.Rule{"INPUT": {c.rule}}}
-		if accepted, _ := a.walk("INPUT"); accepted != c.want {
-			t.Errorf("%+v on %s: got accepted = %v", c.rule.Exprs[0], a.named(), accepted)
+		for _, iptables := range []string{"iptables-nft", "iptables-legacy"} {
+			got := closedPorts(findings(t, []string{"sh", "-ec", "i=" + iptables + "; $i -P INPUT DROP; $i -A INPUT " + c.rules}))
+			if got != c.closed {
+				t.Errorf("%s %s: got closed ports %q, want %q", iptables, c.rules, got, c.closed)
+			}
 		}
 	}
 }
@@ -143,26 +127,29 @@ func TestFirewallDetectsForwardDrop(t *testing.T) {
 		`iifname "gsb" accept; oifname "gsb" accept; drop`:             true,
 		`policy drop; iifname "gs*" accept; oifname "gs*" jump others`: false,
 	} {
-		failed := findings(t, []string{"nft", `table inet f { chain others { }; chain on { type filter hook forward priority 0; ` + rules + `; }; }`})
+		failed := findings(t, []string{"nft", `table inet f { chain others { accept; }; chain on { type filter hook forward priority 0; ` + rules + `; }; }`})
 		if (len(failed) == 1 && failed[0].Name == "forward chain inet f on") != drops || len(failed) > 1 {
 			t.Errorf("%q: got findings %v", rules, failed)
 		}
 	}
 }
 
-// The iptables-legacy FORWARD chain must be reported unless it accepts both directions.
-func TestFirewallParsesIptablesLegacy(t *testing.T) {
-	privileges.Require(t, privileges.Programs("iptables-legacy"))
+// A closed FORWARD chain is an outage on a node whose daemon has not added its rules.
+func TestFirewallDetectsIptablesForwardDrop(t *testing.T) {
+	privileges.Require(t, privileges.Programs("iptables-nft", "iptables-legacy"))
 	for rules, drops := range map[string]bool{
 		`-A FORWARD -j ACCEPT`: false,
 		`-P FORWARD DROP`:      true,
-		`-P FORWARD DROP; iptables-legacy -A FORWARD -i gs+ -j ACCEPT`:                                                true,
-		`-P FORWARD DROP; iptables-legacy -A FORWARD -i gs+ -j ACCEPT; iptables-legacy -A FORWARD -o gs+ -j ACCEPT`:   false,
-		`-P FORWARD DROP; iptables-legacy -A FORWARD -i eth0 -j ACCEPT; iptables-legacy -A FORWARD -o eth0 -j ACCEPT`: true,
+		`-A FORWARD -j REJECT --reject-with icmp-host-prohibited`:                                 true,
+		`-P FORWARD DROP; $i -A FORWARD -i gs+ -j ACCEPT`:                                         true,
+		`-P FORWARD DROP; $i -A FORWARD -i gs+ -j ACCEPT; $i -A FORWARD -o gs+ -j ACCEPT`:         false,
+		`-P FORWARD DROP; $i -A FORWARD -i docker0 -j ACCEPT; $i -A FORWARD -o docker0 -j ACCEPT`: true,
 	} {
-		failed := findings(t, []string{"sh", "-ec", "iptables-legacy " + rules})
-		if len(failed) > 0 != drops {
-			t.Errorf("%q: got findings %v", rules, failed)
+		for _, iptables := range []string{"iptables-nft", "iptables-legacy"} {
+			failed := findings(t, []string{"nft", "table ip gitswarm_gs { chain forward { }; }"}, []string{"sh", "-ec", "i=" + iptables + "; $i " + rules})
+			if (len(failed) == 1 && failed[0].Code == CodeForwardDropped && failed[0].Outage) != drops {
+				t.Errorf("%s %s: got findings %v", iptables, rules, failed)
+			}
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
@@ -21,14 +22,16 @@ const ufw = `ip link add eth0 up type bridge; ip addr add 192.0.2.7/24 dev eth0;
 	$i -A ufw-user-input -p udp --dport 4789 -j ACCEPT
 	$i -A ufw-user-input `
 
-func TestPublicPortsMustAcceptAnySource(t *testing.T) {
+// A rule for all ports of some sources does not open a public port, but is no certain outage.
+func TestPublicPortsMustAcceptAnySourceOrBeNamed(t *testing.T) {
 	privileges.Require(t, privileges.Programs("iptables-nft"))
-	const both = "ufw allow 80/tcp && ufw allow 443/tcp"
+	const both = "ufw allow 80/tcp;ufw allow 443/tcp;"
 	for rule, remedy := range map[string]string{
-		"-p tcp --dport 22":                     both,
+		"-p tcp --dport 22":                     strings.ReplaceAll(both, ";", " (outage);"),
 		"-s 10.0.0.0/8":                         both,
 		"-i tailscale0":                         both,
-		"-p tcp --dport 80":                     "ufw allow 443/tcp",
+		"-p tcp --dport 80":                     "ufw allow 443/tcp (outage);",
+		"-s 10.0.0.0/8 -p tcp --dport 80:443":   "",
 		"-p tcp -m multiport --dports 80,443":   "",
 		"-i eth0":                               "",
 		"-d 192.0.2.7 -p tcp --dport 80:443":    "",
@@ -36,7 +39,7 @@ func TestPublicPortsMustAcceptAnySource(t *testing.T) {
 	} {
 		got := ""
 		for _, f := range findingsFor(t, []swarm.Port{{Published: 80, Protocol: swarm.TCP}, {Published: 443, Protocol: swarm.TCP}}, []string{"sh", "-ec", ufw + rule + " -j ACCEPT"}) {
-			got += f.Remedy
+			got += f.Remedy + map[bool]string{true: " (outage);", false: ";"}[f.Outage]
 		}
 		if got != remedy {
 			t.Errorf("%s: got remedy %q, want %q", rule, got, remedy)
