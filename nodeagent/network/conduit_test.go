@@ -42,7 +42,7 @@ func TestWithoutAWayNothingIsSentInClear(t *testing.T) {
 	for what, damage := range map[string]string{
 		"conduit":   "ip link del gsw0",
 		"mesh":      "ip link del gsmeshc",
-		"rules":     "while ip rule del pref 10367 2>/dev/null; do :; done",
+		"rules":     fmt.Sprintf("while ip rule del pref %d 2>/dev/null; do :; done", rulePriority),
 		"routes":    "ip route flush table all proto 103",
 		"ARP proxy": "sysctl -qw net.ipv4.conf." + (names{"gs"}).bridge("shop/default") + ".proxy_arp=0",
 	} {

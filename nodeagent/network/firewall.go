@@ -38,8 +38,8 @@ type hostFirewall struct {
 	tried       bool // unsupported is known
 	unsupported error
 
-	// inherited are the ports that clients reached past the input chains before an upgrade. They keep
-	// bypassing the gate, because an upgrade must not cut a client off.
+	// inherited are the ports that clients reached past the input chains before an upgrade, or under
+	// Docker. They keep bypassing the gate, so that no client is cut off.
 	inherited []servicePort
 	upgrading bool // inherited is still to be determined
 	recorded  bool // gateAwareFile exists
@@ -120,6 +120,7 @@ func (n *Network) gateFor(cfg Config) (g gate) {
 		return g
 	}
 	cfg.eachRedirectedPort(func(id servicePort, p swarm.Port, fromDocker bool) {
+		// Docker's own rules would redirect a packet on its way to the gate.
 		if (fromDocker || slices.Contains(f.inherited, id)) && f.rules.Forwards(n.names.prefix, p) {
 			g.unfiltered = append(g.unfiltered, fmt.Sprintf("%s . %d", id.Protocol, id.Port))
 		}
@@ -128,29 +129,31 @@ func (n *Network) gateFor(cfg Config) (g gate) {
 	return g
 }
 
-// inheritPorts records which ports of the first Config after an upgrade must bypass the gate.
+// inheritPorts records which ports must keep bypassing the gate: of the first Config after an
+// upgrade, and of stacks that move from Docker.
 func (n *Network) inheritPorts(cfg Config) error {
 	f := &n.firewall
-	if f.recorded {
-		return nil
-	}
-	if f.upgrading && f.rules.FiltersPorts() {
+	if (f.upgrading || cfg.takesPorts()) && f.rules.FiltersPorts() {
+		all := slices.Clone(f.inherited)
 		err := namespace.Enter(n.kernel.path(""), func() error {
-			cfg.eachRedirectedPort(func(id servicePort, p swarm.Port, _ bool) {
-				if !slices.Contains(f.inherited, id) && f.rules.ReliesOnForward(n.names.prefix, p) {
-					f.inherited = append(f.inherited, id)
+			cfg.eachRedirectedPort(func(id servicePort, p swarm.Port, fromDocker bool) {
+				if (f.upgrading || fromDocker) && !slices.Contains(all, id) && f.rules.ReliesOnForward(n.names.prefix, p) {
+					all = append(all, id)
 				}
 			})
 			return nil
 		})
-		if err == nil && len(f.inherited) > 0 {
+		if err == nil && len(all) > len(f.inherited) {
 			file := filepath.Join(n.options.Dir, unfilteredFile)
-			n.log.Warn("these ports keep bypassing the firewall's input rules; to end that, remove the file and restart the daemon", "ports", f.inherited, "file", file)
-			err = atomicfile.WriteFile(file, must(json.Marshal(f.inherited)))
+			n.log.Warn("these ports keep bypassing the firewall's input rules; to end that, remove the file and restart the daemon", "ports", all, "file", file)
+			f.inherited, err = all, atomicfile.WriteFile(file, must(json.Marshal(all)))
 		}
 		if err != nil {
 			return fmt.Errorf("record the ports that bypass the firewall: %w", err)
 		}
+	}
+	if f.recorded {
+		return nil
 	}
 	err := os.WriteFile(filepath.Join(n.options.Dir, gateAwareFile), nil, 0o600)
 	f.upgrading, f.recorded = false, err == nil

@@ -172,6 +172,7 @@ func TestHostFirewallDecidesAboutPublishedPorts(t *testing.T) {
 			m.config.Endpoints[0].Ports[0].Address = hostAt(0)
 			m.settle()
 			m.serve("outside", 80)
+			m.run("host", "sh", "-ec", strictPath)
 			m.install(f)
 			if all := m.firewallFindings(); len(all) == 0 || all[0].Code != doctor.CodeForwardDropped {
 				t.Errorf("before the daemon reacts, got findings %+v", all)
@@ -323,6 +324,19 @@ func TestUpgradeKeepsPortsAsTheFirewallForwardsThem(t *testing.T) {
 				t.Errorf("got findings %+v", all)
 			}
 		})
+	}
+}
+
+func TestPortFromDockerStaysOpenAfterTheMove(t *testing.T) {
+	t.Parallel()
+	l := newShop(t)
+	l.install(realFirewall{program: "iptables-nft", enable: "iptables-nft -P INPUT DROP; iptables-nft -P FORWARD DROP; iptables-nft -N DOCKER-USER"})
+	l.followFirewall()
+	l.wantClosed("tcp", hostAddress+":8080")
+	for _, moving := range []bool{true, false} {
+		l.config.Services[0].TakesPorts = moving
+		l.set()
+		l.wantOpen("tcp", hostAddress+":8080")
 	}
 }
 

@@ -154,9 +154,9 @@ func (c Chain) Admits(prefix string) bool {
 	end := c.end()
 	for i, r := range c.rules[c.Name] {
 		switch text := comment(r); {
-		case text == ownTables+prefix && i < end:
+		case text == ownComments+prefix && i < end:
 			have = append(have, exceptionOf(r))
-		case text == ownTables+prefix, len(have) > 0 && i < end && !strings.HasPrefix(text, ownTables):
+		case text == ownComments+prefix, len(have) > 0 && i < end && !strings.HasPrefix(text, ownComments):
 			return false
 		}
 	}
@@ -204,7 +204,7 @@ func (s Ruleset) Revoke(ctx context.Context, prefix string) (failed error) {
 				run(ctx, "", "firewall-cmd", "--permanent", "--zone=trusted", "--query-interface="+prefix+"+") != nil {
 				failed = errors.Join(failed, run(ctx, "", "firewall-cmd", "--zone=trusted", "--remove-interface="+prefix+"+"))
 			}
-		case c.HasComment(ownTables + prefix):
+		case c.HasComment(ownComments + prefix):
 			failed = errors.Join(failed, c.setExceptions(ctx, prefix, nil))
 		}
 	}
@@ -223,7 +223,7 @@ func (c Chain) setExceptions(ctx context.Context, prefix string, want []exceptio
 	table, rules := &c.Table.Table, c.rules[c.Name]
 	chain := &nftables.Chain{Table: table, Name: c.Name}
 	for _, x := range want {
-		r := &nftables.Rule{Table: table, Chain: chain, Exprs: x.expressions(), UserData: userdata.AppendString(nil, userdata.TypeComment, ownTables+prefix)}
+		r := &nftables.Rule{Table: table, Chain: chain, Exprs: x.expressions(), UserData: userdata.AppendString(nil, userdata.TypeComment, ownComments+prefix)}
 		if end := c.end(); end < len(rules) {
 			r.Position = rules[end].Handle
 			conn.InsertRule(r)
@@ -232,7 +232,7 @@ func (c Chain) setExceptions(ctx context.Context, prefix string, want []exceptio
 		}
 	}
 	for _, r := range rules {
-		if comment(r) == ownTables+prefix {
+		if comment(r) == ownComments+prefix {
 			err = errors.Join(err, conn.DelRule(&nftables.Rule{Table: table, Chain: chain, Handle: r.Handle}))
 		}
 	}
@@ -266,14 +266,14 @@ func (x exception) arguments(prefix string) string {
 	if x.confirmed {
 		match += " -m conntrack --ctstatus CONFIRMED"
 	}
-	return match + " -m comment --comment " + ownTables + prefix + " -j ACCEPT"
+	return match + " -m comment --comment " + ownComments + prefix + " -j ACCEPT"
 }
 
 func (c Chain) setLegacyExceptions(ctx context.Context, prefix string, want []exception) error {
 	script, end := "*filter\n", c.end()
 	position := end + 1
 	for i, r := range c.rules[c.Name] {
-		if comment(r) == ownTables+prefix {
+		if comment(r) == ownComments+prefix {
 			script += fmt.Sprintf("-D %s %s\n", c.Name, exceptionOf(r).arguments(prefix))
 			if i < end {
 				position--

@@ -16,8 +16,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ownTables begins the names of gitswarm's tables, and the comments of its rules in other tables.
-const ownTables = "gitswarm_"
+const (
+	ownTables   = "gitswarm"  // begins the names of gitswarm's tables
+	ownComments = "gitswarm_" // with the interface prefix, the comment of gitswarm's rules in other tables
+)
 
 // Hook is the place in a packet's path where a chain runs.
 type Hook uint32
