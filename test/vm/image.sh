@@ -28,8 +28,9 @@ printf 'MODULES=list\nCOMPRESS=zstd\nCOMPRESSLEVEL=1\n' >"$root/etc/initramfs-to
 printf '%s\n' virtio_pci virtio_blk crc32c_generic ext4 >"$root/etc/initramfs-tools/modules"
 chroot "$root" apt-get -qq -y --no-install-recommends install \
 	linux-image-amd64 initramfs-tools zstd kmod e2fsprogs systemd-sysv systemd-resolved udev dbus procps \
-	apparmor ufw docker.io docker-cli openssh-server ca-certificates curl crun runc nftables iproute2 </dev/null
+	apparmor ufw firewalld docker.io docker-cli openssh-server ca-certificates curl crun runc nftables iproute2 </dev/null
 chroot "$root" systemctl enable systemd-networkd
+chroot "$root" systemctl disable firewalld
 chroot "$root" apt-get clean
 rm -rf "$root"/usr/sbin/policy-rc.d "$root"/etc/dpkg/dpkg.cfg.d/unsafe-io "$root"/var/lib/apt/lists/*_*
 : >"$root/etc/machine-id"

@@ -43,6 +43,7 @@ type machine struct {
 	image              string // directory of the base image
 	network            *lab.Cluster
 	key                ssh.Signer
+	masked             []string // systemd units that do not start
 
 	qemu   *exec.Cmd
 	client *ssh.Client
@@ -92,7 +93,7 @@ func (m *machine) powerOn(ctx context.Context) error {
 	m.qemu = exec.CommandContext(ctx, "nice", "-n", "5", "qemu-system-x86_64",
 		"-accel", "tcg", "-cpu", cpuModel, "-smp", "1", "-m", "2048", "-nodefaults", "-display", "none",
 		"-chardev", "file,id=console,path=console.log,append=on", "-serial", "chardev:console",
-		"-kernel", filepath.Join(m.image, "vmlinuz"), "-initrd", filepath.Join(m.image, "initrd.img"), "-append", kernelArgs,
+		"-kernel", filepath.Join(m.image, "vmlinuz"), "-initrd", filepath.Join(m.image, "initrd.img"), "-append", strings.Join(append([]string{kernelArgs}, m.masked...), " systemd.mask="),
 		"-drive", "file=disk.img,format=raw,if=virtio", "-device", "virtio-rng-pci",
 		"-netdev", "tap,id=net,script=no,downscript=no,ifname=tap-"+m.name,
 		"-device", "virtio-net-pci,netdev=net,romfile=,mac="+m.mac)
@@ -192,6 +193,36 @@ func (m *machine) upload(ctx context.Context, from, to string) error {
 	}
 	defer file.Close()
 	return m.stream(ctx, fmt.Sprintf("umask 077; mkdir -p %s; cat >%s", filepath.Dir(to), to), file, io.Discard)
+}
+
+// installDeb installs a package, and waits for its daemon.
+func (m *machine) installDeb(ctx context.Context, deb string) error {
+	if err := m.upload(ctx, deb, "/tmp/gitswarm.deb"); err != nil {
+		return err
+	}
+	if err := m.expect(ctx, "dpkg --install /tmp/gitswarm.deb; rm /tmp/gitswarm.deb"); err != nil {
+		return err
+	}
+	return eventually(ctx, "the daemon listens", func() error {
+		return m.expect(ctx, "test -S /run/gitswarm/gitswarm.sock; systemctl is-enabled gitswarm", "enabled")
+	})
+}
+
+// reboot runs `systemctl reboot`, and returns the console's output once the kernel has restarted.
+func (m *machine) reboot(ctx context.Context) (shutdown []byte, err error) {
+	console := filepath.Join(m.dir, "console.log")
+	if err := os.Truncate(console, 0); err != nil {
+		return nil, err
+	}
+	_, _ = m.output(ctx, "systemctl reboot") // the connection may close first
+	m.disconnect()
+	err = eventually(ctx, m.name+" has shut down", func() (err error) {
+		if shutdown, err = os.ReadFile(console); err == nil && !strings.Contains(string(shutdown), "reboot: Restarting system") {
+			err = errors.New("the kernel has not restarted")
+		}
+		return err
+	})
+	return shutdown, err
 }
 
 // eventually retries check until it succeeds, and returns its last error after the timeout.

@@ -28,9 +28,19 @@ var (
 
 const root = "../.."
 
+// debs is the directory of the packages that the tests build and share.
+var debs string
+
 func TestMain(m *testing.M) {
 	lab.WipeIfAsked()
-	os.Exit(m.Run())
+	var err error
+	if debs, err = os.MkdirTemp("", "gitswarm-debs"); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+	code := m.Run()
+	os.RemoveAll(debs)
+	os.Exit(code)
 }
 
 // cluster is a manager and a worker, with a registry and a git server on their network.
@@ -47,10 +57,10 @@ func TestDebOnStockDebian(t *testing.T) {
 	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	c := newCluster(ctx, t)
-	for _, step := range []struct {
-		name string
-		run  func(context.Context) error
-	}{
+	if err := ensureDeb(ctx, beforeDeb, *before); err != nil {
+		t.Fatal(err)
+	}
+	c.runSteps(ctx, t, []step{
 		{"boot", c.boot},
 		{"install", c.install},
 		{"add", c.add},
@@ -66,7 +76,17 @@ func TestDebOnStockDebian(t *testing.T) {
 		{"build", c.build},
 		{"remove", c.remove},
 		{"add again", c.addAgain},
-	} {
+	})
+}
+
+type step struct {
+	name string
+	run  func(context.Context) error
+}
+
+// runSteps runs each step as a subtest, until one fails.
+func (c *cluster) runSteps(ctx context.Context, t *testing.T, steps []step) {
+	for _, step := range steps {
 		passed := t.Run(step.name, func(t *testing.T) {
 			err := step.run(ctx)
 			for err != nil && *hold && c.awaitRetry(ctx, t, err) {
@@ -83,7 +103,8 @@ func TestDebOnStockDebian(t *testing.T) {
 	}
 }
 
-func newCluster(ctx context.Context, t *testing.T) *cluster {
+// newCluster boots the machines without the masked systemd units.
+func newCluster(ctx context.Context, t *testing.T, masked ...string) *cluster {
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -105,6 +126,7 @@ func newCluster(ctx context.Context, t *testing.T) *cluster {
 	for i, m := range []**machine{&c.n1, &c.n2} {
 		*m, err = newMachine(ctx, c.Cluster, strings.TrimSpace(string(image)), c.dir, i+1)
 		must(err)
+		(*m).masked = masked
 		must((*m).powerOn(ctx))
 		t.Cleanup((*m).cutPower)
 	}
@@ -113,23 +135,30 @@ func newCluster(ctx context.Context, t *testing.T) *cluster {
 	must(c.PushSoftware(ctx, "postgres"))
 	c.repo, c.repoURL, err = c.NewRepo("stacks")
 	must(err)
-	for commit, deb := range map[string]*string{*before: beforeDeb, "HEAD": newDeb} {
-		if *deb == "" {
-			*deb, err = buildDeb(ctx, t.TempDir(), commit)
-			must(err)
-		}
-	}
+	must(ensureDeb(ctx, newDeb, "HEAD"))
 	return c
 }
 
-// buildDeb packages the programs of a release or a commit, as `make packages` does.
-func buildDeb(ctx context.Context, dir, commit string) (string, error) {
+// ensureDeb packages the programs of a release or a commit, as `make packages` does, unless deb
+// names a file already.
+func ensureDeb(ctx context.Context, deb *string, commit string) error {
+	if *deb != "" {
+		return nil
+	}
+	dir, err := os.MkdirTemp(debs, "")
+	if err != nil {
+		return err
+	}
 	const script = `commit=$(scripts/release-commit "$1")
 git clone --quiet --shared --no-checkout . "$0/tree"
 git -C "$0/tree" checkout --quiet --detach "$commit"
 scripts/packages "$0/dist" "$0/tree"
 mv "$0"/dist/*.deb "$0/gitswarm.deb"`
-	return filepath.Join(dir, "gitswarm.deb"), command(ctx, root, "sh", "-ec", script, dir, commit)
+	if err := command(ctx, root, "sh", "-ec", script, dir, commit); err != nil {
+		return err
+	}
+	*deb = filepath.Join(dir, "gitswarm.deb")
+	return nil
 }
 
 // awaitRetry pauses so that a developer can debug a failed step, and reports whether to retry it.
@@ -168,18 +197,25 @@ func (c *cluster) onBoth(f func(*machine) error) error {
 // release pushes a new release of the stack. It changes a value so that every container except the
 // database is replaced.
 func (c *cluster) release(ctx context.Context, number int) error {
-	compose, err := os.ReadFile("testdata/compose.yaml")
+	commit, err := c.push(ctx, "testdata/compose.yaml", number)
 	if err != nil {
 		return err
+	}
+	return c.n1.expect(ctx, fmt.Sprintf("gitswarm status shop --wait --timeout %s --revision %s", timeout, commit))
+}
+
+// push commits a Compose file as the stack "shop", and makes the repository a source of the cluster.
+func (c *cluster) push(ctx context.Context, file string, number int) (commit string, err error) {
+	compose, err := os.ReadFile(file)
+	if err != nil {
+		return "", err
 	}
 	env := fmt.Sprintf("REGISTRY=%s\nRELEASE=%d\n# %s\n", c.Registry, number, time.Now())
 	if err := c.repo.Write(map[string]string{"shop/compose.yaml": string(compose), "shop/.env": env}); err != nil {
-		return err
+		return "", err
 	}
-	commit, err := c.repo.Push(fmt.Sprint("release ", number))
-	if err != nil {
-		return err
+	if commit, err = c.repo.Push(fmt.Sprint("release ", number)); err != nil {
+		return "", err
 	}
-	return c.n1.expect(ctx, fmt.Sprintf(`gitswarm source ls | grep -q stacks || gitswarm source add --yes --repo %s
-gitswarm status shop --wait --timeout %s --revision %s`, c.repoURL, timeout, commit))
+	return commit, c.n1.expect(ctx, "gitswarm source ls | grep -q stacks || gitswarm source add --yes --repo "+c.repoURL)
 }

@@ -33,7 +33,7 @@ cat /etc/os-release; stat -f -c %%T /sys/fs/cgroup; iptables -S FORWARD`, c.n1.a
 	})
 }
 
-func (c *cluster) install(ctx context.Context) error {
+func (c *cluster) trustRegistry(ctx context.Context, m *machine) error {
 	var certificate []byte
 	err := c.Within(func() error {
 		conn, err := tls.Dial("tcp", c.Registry, &tls.Config{InsecureSkipVerify: true}) // to fetch its self-signed certificate
@@ -46,22 +46,18 @@ func (c *cluster) install(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	return m.expect(ctx, fmt.Sprintf("echo '%s' >/etc/ssl/certs/lab.pem", certificate))
+}
+
+func (c *cluster) install(ctx context.Context) error {
 	return c.onBoth(func(m *machine) error {
 		runtime := map[*machine]string{c.n1: "crun", c.n2: "runc"}[m]
-		err := m.expect(ctx, fmt.Sprintf(`echo '%s' >/etc/ssl/certs/lab.pem
-mkdir -p /etc/gitswarm; echo 'runtime: %s' >/etc/gitswarm/gitswarm.yaml`, certificate, runtime))
+		err := errors.Join(c.trustRegistry(ctx, m),
+			m.expect(ctx, fmt.Sprintf("mkdir -p /etc/gitswarm; echo 'runtime: %s' >/etc/gitswarm/gitswarm.yaml", runtime)))
 		if err != nil || m == c.n2 { // which gets gitswarm over SSH
 			return err
 		}
-		if err := m.upload(ctx, *beforeDeb, "/tmp/gitswarm.deb"); err != nil {
-			return err
-		}
-		if err := m.expect(ctx, "dpkg --install /tmp/gitswarm.deb; rm /tmp/gitswarm.deb"); err != nil {
-			return err
-		}
-		return eventually(ctx, "the daemon listens", func() error {
-			return m.expect(ctx, "test -S /run/gitswarm/gitswarm.sock; systemctl is-enabled gitswarm", "enabled")
-		})
+		return m.installDeb(ctx, *beforeDeb)
 	})
 }
 
@@ -223,12 +219,12 @@ func (c *cluster) oomKill(ctx context.Context) error {
 // doctor checks that `gitswarm doctor` reports that ufw blocks HTTP and HTTPS. Once the suggested
 // fix is applied, the firewall warning must disappear. Warnings do not change the exit code.
 func (c *cluster) doctor(ctx context.Context) error {
-	const advice = "ufw allow 80/tcp && ufw allow 443/tcp"
+	advice := []string{"ufw allow 80/tcp", "ufw allow 443/tcp"}
 	return c.onBoth(func(m *machine) error {
-		if err := m.expect(ctx, "gitswarm doctor", advice); err != nil {
+		if err := m.expect(ctx, "gitswarm doctor", advice...); err != nil {
 			return err
 		}
-		return m.expect(ctx, advice+"; gitswarm doctor", "no other program's rules drop")
+		return m.expect(ctx, strings.Join(advice, "; ")+"; gitswarm doctor", "no other program's rules drop")
 	})
 }
 
@@ -255,19 +251,7 @@ func (c *cluster) reboot(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	console := filepath.Join(c.n1.dir, "console.log")
-	if err := os.Truncate(console, 0); err != nil {
-		return err
-	}
-	_, _ = c.n1.output(ctx, "systemctl reboot") // the connection may close first
-	c.n1.disconnect()
-	var shutdown []byte
-	err = eventually(ctx, "n1 has shut down", func() (err error) {
-		if shutdown, err = os.ReadFile(console); err == nil && !strings.Contains(string(shutdown), "reboot: Restarting system") {
-			err = errors.New("the kernel has not restarted")
-		}
-		return err
-	})
+	shutdown, err := c.n1.reboot(ctx)
 	if err != nil {
 		return err
 	}
