@@ -121,12 +121,22 @@ func (n *Network) gateFor(cfg Config) (g gate) {
 	}
 	cfg.eachRedirectedPort(func(id servicePort, p swarm.Port, fromDocker bool) {
 		// Docker's own rules would redirect a packet on its way to the gate.
-		if (fromDocker || slices.Contains(f.inherited, id)) && f.rules.Forwards(n.names.prefix, p) {
+		if (fromDocker || slices.Contains(f.inherited, id) && !n.openedToAll(p)) && f.rules.Forwards(n.names.prefix, p) {
 			g.unfiltered = append(g.unfiltered, fmt.Sprintf("%s . %d", id.Protocol, id.Port))
 		}
 	})
 	slices.Sort(g.unfiltered)
 	return g
+}
+
+// openedToAll reports whether the input chains accept every client of a port, so that the gate cuts
+// none off. The forward chains may have accepted only some.
+func (n *Network) openedToAll(p swarm.Port) (open bool) {
+	_ = namespace.Enter(n.kernel.path(""), func() error { // after a failure, the port keeps its path
+		open = n.firewall.rules.OpensToAll(n.names.prefix, p)
+		return nil
+	})
+	return open
 }
 
 // inheritPorts records which ports must keep bypassing the gate: of the first Config after an

@@ -255,7 +255,7 @@ func (l *lab) wantLargeDatagram(address string) {
 		c.Close()
 	}
 	// IPv6 routers do not fragment, so the first datagram only teaches the client the path's MTU.
-	if host, _, _ := net.SplitHostPort(address); answered < 3 && (answered < 2 || netip.MustParseAddr(host).Is4()) {
+	if answered < 3 && (answered < 2 || netip.MustParseAddrPort(address).Addr().Is4()) {
 		l.t.Errorf("%s answered %d of 3 large datagrams", address, answered)
 	}
 }
@@ -323,6 +323,10 @@ func TestUpgradeKeepsPortsAsTheFirewallForwardsThem(t *testing.T) {
 			if slices.ContainsFunc(all, func(f doctor.Finding) bool { return f.Code == doctor.CodePortUnfiltered && !f.Outage }) != c.bypasses {
 				t.Errorf("got findings %+v", all)
 			}
+
+			l.administer("iptables-nft -I INPUT -p tcp --dport 8080 -j ACCEPT")
+			l.followFirewall()
+			l.wantOpen("tcp", hostAddress+":8080")
 		})
 	}
 }

@@ -59,19 +59,20 @@ func (s Ruleset) Forwards(prefix string, port swarm.Port) bool {
 	})
 }
 
+// OpensToAll reports whether the administrator has opened a port to everyone, by a rule that names it.
+func (s Ruleset) OpensToAll(prefix string, port swarm.Port) bool {
+	internet, input := Connection(prefix, port, false).FromInternet(), s.At(Input, false)
+	return slices.ContainsFunc(input, func(c Chain) bool { return c.NamesPort(internet) }) &&
+		!slices.ContainsFunc(input, func(c Chain) bool { return !c.Evaluate(internet).Accepted() })
+}
+
 // ReliesOnForward reports whether clients reach a published port through the forward chains, and the
 // input chains may admit a different set of clients.
 func (s Ruleset) ReliesOnForward(prefix string, port swarm.Port) bool {
-	if !s.Forwards(prefix, port) {
+	if !s.Forwards(prefix, port) || s.OpensToAll(prefix, port) {
 		return false
 	}
-	anyone := Connection(prefix, port, false)
-	internet, input := anyone.FromInternet(), s.At(Input, false)
-	if slices.ContainsFunc(input, func(c Chain) bool { return c.NamesPort(internet) }) &&
-		!slices.ContainsFunc(input, func(c Chain) bool { return !c.Evaluate(internet).Accepted() }) {
-		return false // the administrator has opened the port to everyone
-	}
-	return slices.ContainsFunc(input, func(c Chain) bool { return c.Evaluate(anyone).Denies }) ||
+	return slices.ContainsFunc(s.At(Input, false), func(c Chain) bool { return c.Evaluate(Connection(prefix, port, false)).Denies }) ||
 		slices.ContainsFunc(s.At(Forward, false), func(c Chain) bool {
 			c.policyDrop = c.policyDrop && !c.DockerPolicy()
 			return c.Evaluate(redirected(prefix, port)).Denies
