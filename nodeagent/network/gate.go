@@ -117,11 +117,9 @@ func (g gate) addRules(n names, t *table, f family) {
 		newRule(in("gated_at", f.daddr(), l4proto(), dport()), duplicate(f.gateHop()), drop()),
 	}}
 
-	_, arrival := n.gateLinks()
-	again := named(iifname(), arrival)
-	if f.name == ip4.name {
-		t.Chains["gate_in"] = chain{Type: "filter", Hook: "prerouting", Priority: -150, Rules: []rule{newRule(again, mayFragment())}}
-	} else {
+	if f.name == ip6.name {
+		_, arrival := n.gateLinks()
+		again := named(iifname(), arrival)
 		t.prepend("accepted", newRule(within(f.daddr(), linkLocal6), accept())) // see answerLoopback
 		// The reverse path filter of firewalld must find a route to the client through the gate.
 		t.Chains["gate_in"] = chain{Type: "filter", Hook: "prerouting", Priority: -150, Rules: []rule{newRule(again, setMark(n.mark()))}}
@@ -149,18 +147,6 @@ func firstPacket() clause {
 func duplicate(to netip.Addr) clause {
 	return clause{text: "dup to " + to.String(), in: []expr.Any{
 		&expr.Immediate{Register: register, Data: to.AsSlice()}, &expr.Dup{RegAddr: register},
-	}}
-}
-
-// mayFragment clears the Don't Fragment flag, which the kernel sets on a duplicate. A datagram may
-// be larger than the container's MTU.
-func mayFragment() clause {
-	return clause{text: "ip frag-off set 0", in: []expr.Any{
-		&expr.Immediate{Register: register, Data: make([]byte, 2)},
-		&expr.Payload{
-			OperationType: expr.PayloadWrite, SourceRegister: register, Base: expr.PayloadBaseNetworkHeader, Offset: 6, Len: 2,
-			CsumType: expr.CsumTypeInet, CsumOffset: 10,
-		},
 	}}
 }
 
