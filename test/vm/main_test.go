@@ -57,7 +57,7 @@ func TestDebOnStockDebian(t *testing.T) {
 	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	c := newCluster(ctx, t)
-	if err := ensureDeb(ctx, beforeDeb, *before); err != nil {
+	if err := errors.Join(ensureDeb(ctx, beforeDeb, *before), c.PushSoftware(ctx, "postgres")); err != nil {
 		t.Fatal(err)
 	}
 	c.runSteps(ctx, t, []step{
@@ -132,7 +132,6 @@ func newCluster(ctx context.Context, t *testing.T, masked ...string) *cluster {
 	}
 
 	must(c.PushStandIn(ctx, "shell:1", lab.StandIn{}))
-	must(c.PushSoftware(ctx, "postgres"))
 	c.repo, c.repoURL, err = c.NewRepo("stacks")
 	must(err)
 	must(ensureDeb(ctx, newDeb, "HEAD"))
