@@ -54,7 +54,7 @@ func (s *step) advance(task swarm.Task) {
 		s.decision.Forget = append(s.decision.Forget, task.ID)
 	case task.Run.Attached && !s.Attached[task.ID]:
 		if task.Desired < swarm.DesiredRemove { // its addresses stay reserved until it has ended
-			s.desire(task, swarm.DesiredRemove, "run ended") // also after a success: the container outlives its command
+			s.desire(task, swarm.DesiredRemove, "run ended")
 		}
 	case lost:
 		s.recordEvent(task, "was lost: its node has left the cluster")
@@ -64,7 +64,8 @@ func (s *step) advance(task swarm.Task) {
 	case live && task.Desired < swarm.DesiredStop && !task.Run.Until.IsZero():
 		s.enforceTimeout(task)
 	case !live && task.Desired < swarm.DesiredStop: // exited on its own and not yet reported
-		if task.Status.State != swarm.TaskComplete {
+		exitedAttached := task.Run.Attached && task.Status.State == swarm.TaskFailed // its client reports the exit code
+		if task.Status.State != swarm.TaskComplete && !exitedAttached {
 			s.recordEvent(task, "failed: "+cmp.Or(task.Status.Message, task.Status.State.String()))
 		}
 		s.stop(task, "")

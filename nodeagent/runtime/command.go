@@ -36,6 +36,7 @@ var minStartTimeout = shortTimeout
 type command struct {
 	control  *net.UnixConn // to the parent, which ends all that is below it when this is closed
 	parent   int           // its pid
+	first    *firstProcess // instead of a parent, if the command is the container's program
 	terminal *os.File      // nil without one
 	exited   chan int      // gets the exit code
 	gone     chan struct{} // closed when nothing is left of it
@@ -217,6 +218,9 @@ func (c *command) end() {
 	c.control.Close()
 	if c.terminal != nil {
 		defer c.terminal.Close()
+	}
+	if c.first != nil {
+		c.first.kill()
 	}
 	for deadline := time.Now().Add(shortTimeout); time.Now().Before(deadline); {
 		select {

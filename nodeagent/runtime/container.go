@@ -306,7 +306,7 @@ func (r *Runtime) workFor(b *blueprint) shim.Work {
 	work := shim.Work{
 		Dir: r.dir(b.id), Log: logRetention(b.Spec.Logging, r.config.TaskLog), Stdin: b.Spec.StdinOpen, Cgroup: b.cgroup,
 		HostPID: b.Spec.HostPID || b.Spec.PIDOf != "", Runner: r.runner, Root: r.runcRoot(), Process: r.secretFile(b), Relay: r.relay(b),
-		KV: r.kvRelay(b),
+		KV: r.kvRelay(b), Waits: b.Spec.Waits(),
 	}
 	if b.Spec.Leased {
 		work.Lease = r.leaseFile(b.id)

@@ -56,7 +56,7 @@ func (r *Runtime) Exec(ctx context.Context, request swarm.ExecRequest, stream Ex
 
 	sender := &frameSender{stream: stream, broken: cancel}
 	code, err := r.run(ctx, p, dialog{
-		stdin: request.Stdin, whole: request.Whole, readsAll: request.ReadsAll,
+		stdin: request.Stdin, whole: request.Whole || request.Program, readsAll: request.ReadsAll,
 		stdout: &frameWriter{sender, func(b []byte) swarm.ExecFrame { return swarm.ExecFrame{Stdout: b} }},
 		stderr: &frameWriter{sender, func(b []byte) swarm.ExecFrame { return swarm.ExecFrame{Stderr: b} }},
 		hear:   func(c *command, stdin io.WriteCloser) { hear(stream, c, stdin) },
@@ -186,6 +186,8 @@ type execution struct {
 	life *life
 	spec *specs.Process // but for what to run
 	what shim.Command
+
+	program bool // it is what the container waits for, and becomes its first process
 }
 
 // process describes what request asks for, on the ground of what the
@@ -237,7 +239,7 @@ func (r *Runtime) process(ctx context.Context, request swarm.ExecRequest) (*exec
 	if p.OOMScoreAdj != nil {
 		what.OOMScoreAdj = *p.OOMScoreAdj
 	}
-	return &execution{l, &p, what}, err
+	return &execution{l, &p, what, request.Program}, err
 }
 
 // become changes the process's user, and takes from a user that is not root
@@ -282,7 +284,11 @@ func (r *Runtime) run(ctx context.Context, p *execution, d dialog) (code int, er
 	}
 	defer files.close()
 	release := r.deferPauses(p.life.container.ID())
-	c, err := r.startCommand(ctx, p, files, d.timeout)
+	start := r.startCommand
+	if p.program {
+		start = r.startProgram
+	}
+	c, err := start(ctx, p, files, d.timeout)
 	release()
 	if refusal, ok := errors.AsType[*shim.Refusal](err); ok && refusal.Code > 0 {
 		refusal.Reason = cmp.Or(p.diagnose(), refusal.Reason)

@@ -12,6 +12,7 @@ import (
 	"github.com/containerd/containerd/v2/client"
 	"github.com/containerd/errdefs"
 
+	"github.com/gitswarm/gitswarm/nodeagent/runtime/internal/attach"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime/shim"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -112,7 +113,7 @@ func (r *Runtime) clearDirs(cid string) error {
 	}
 	crashOutput := r.socket(cid) + shim.CrashSuffix
 	r.collectShimCrash(crashOutput)
-	for _, path := range []string{r.socket(cid), crashOutput, r.relaySocket(cid), r.runDir(cid), r.dir(cid)} {
+	for _, path := range []string{r.socket(cid), r.socket(cid) + attach.SocketSuffix, crashOutput, r.relaySocket(cid), r.runDir(cid), r.dir(cid)} {
 		if err := os.RemoveAll(filepath.Clean(path)); err != nil {
 			return fmt.Errorf("remove task files: %w", err)
 		}

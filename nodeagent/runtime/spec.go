@@ -114,11 +114,11 @@ func (b *blueprint) args() ([]string, error) {
 	if len(args) == 0 {
 		return nil, contentError("image %s has no command: set command or entrypoint", b.Spec.Image)
 	}
-	switch {
-	case b.Spec.Waits():
-		args = slices.Concat(waiting(), args)
-	case b.Spec.Init:
+	if b.Spec.Init {
 		args = slices.Concat([]string{initPath}, args)
+	}
+	if b.Spec.Waits() {
+		args = slices.Concat(waiting(), args)
 	}
 	return args, nil
 }

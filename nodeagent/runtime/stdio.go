@@ -99,10 +99,13 @@ func (s *stdio) copy(c *command, d dialog) (read <-chan struct{}) {
 
 // input is where the command's input goes to.
 func (s *stdio) input(c *command) io.WriteCloser {
-	if c.terminal != nil {
-		return newKeyboard(c.terminal, c.gone)
+	switch {
+	case c.terminal == nil:
+		return s.stdin
+	case c.first != nil:
+		return newKeyboard(interruptible{c.terminal, c.first}, c.gone)
 	}
-	return s.stdin
+	return newKeyboard(c.terminal, c.gone)
 }
 
 // keyboard writes to a terminal, whose input has no end.

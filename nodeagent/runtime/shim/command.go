@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"strconv"
 	"syscall"
 	"time"
@@ -129,12 +128,7 @@ func runCommand() int {
 	signals, ended := listen()
 	child, err := command.start()
 	if err != nil {
-		code := exitUnstarted(err)
-		if named, ok := errors.AsType[*exec.Error](err); ok {
-			err = named.Err // who asked for the command knows its name
-		}
-		refuse(control, code, err)
-		return code
+		return refuseCommand(control, err)
 	}
 
 	hungUp := make(chan struct{})

@@ -127,6 +127,12 @@ func (c *container) runInPipes(command string, arguments ...string) error {
 		return err
 	}
 	defer c.output.handOver()
+	if c.work.Waits {
+		if stdio[0], err = listenForClient(c.socket); err != nil {
+			return err
+		}
+		defer stdio[0].Close()
+	}
 	return c.make(c.wanted, c.first, stdio, command, append(arguments, c.id)...)
 }
 

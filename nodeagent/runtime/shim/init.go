@@ -27,6 +27,7 @@ func runInit(argv []string) int {
 	}
 	signals, ended := listen()
 	if argv[0] == WaitName {
+		go awaitClient()
 		return wait(signals, ended)
 	}
 	_, err := unix.IoctlGetTermios(0, unix.TCGETS)
@@ -92,11 +93,19 @@ func pass(s os.Signal, child int) {
 
 // startChild starts argv, which it looks for as a shell does.
 func startChild(argv []string, files [3]uintptr, attr *syscall.SysProcAttr) (pid int, err error) {
-	path, err := exec.LookPath(argv[0])
-	if err != nil && !errors.Is(err, exec.ErrDot) { // PATH may name the working directory
+	path, err := lookPath(argv[0])
+	if err != nil {
 		return 0, err
 	}
 	return syscall.ForkExec(path, argv, &syscall.ProcAttr{Env: os.Environ(), Files: files[:], Sys: attr})
+}
+
+func lookPath(name string) (string, error) {
+	path, err := exec.LookPath(name)
+	if errors.Is(err, exec.ErrDot) { // PATH may name the working directory
+		err = nil
+	}
+	return path, err
 }
 
 // reapAll takes the exits of all processes that have ended. over says that child

@@ -19,8 +19,8 @@ const (
 	// InitName is the file name under which the binary is an init process.
 	InitName = "gitswarm-init"
 
-	// WaitName is the first argument of an init process that starts nothing: commands
-	// are executed beside it until it is asked to end. What follows is not read.
+	// WaitName is the first argument of an init process that starts nothing until a client
+	// attaches. Commands can be executed beside it meanwhile. What follows is not read.
 	WaitName = "gitswarm-wait"
 )
 

@@ -18,6 +18,7 @@ type Work struct {
 	Dir     string // absolute: of the exit record; the log is in LogDir of it
 	Log     tasklog.Options
 	Stdin   bool   // the task has a standard input that stays open and empty
+	Waits   bool   // the first process waits for a client instead, see awaitClient
 	Cgroup  string // path of the task's control group
 	HostPID bool   // the task has no process namespace of its own
 	Runner  string // path of the OCI runtime that makes the container
@@ -43,6 +44,9 @@ func (w Work) URL() *url.URL {
 	query.Set("root", w.Root)
 	if w.Process != "" {
 		query.Set("process", w.Process)
+	}
+	if w.Waits {
+		query.Set("waits", "true")
 	}
 	if w.Lease != "" {
 		query.Set("lease", w.Lease)
@@ -84,6 +88,6 @@ func parseWork(text string) (Work, error) {
 	return Work{
 		Dir: u.Path, Relay: relay, Log: tasklog.Options{Size: size, Files: files}, Stdin: stdin, Cgroup: query.Get("cgroup"),
 		HostPID: hostPID, Runner: query.Get("runner"), Root: query.Get("root"), Process: query.Get("process"),
-		Lease: query.Get("lease"), KV: kv,
+		Lease: query.Get("lease"), KV: kv, Waits: query.Has("waits"),
 	}, nil
 }
