@@ -49,16 +49,20 @@ func (r *Runtime) findRunner(ctx context.Context, asked string) (string, error) 
 		return path, nil
 	}
 
-	path, err := exec.LookPath(Crun)
-	if err == nil {
-		if r.filter, err = tryRunner(ctx, path); err == nil {
+	var crunErr error
+	if path, err := exec.LookPath(Crun); err == nil {
+		if r.filter, crunErr = tryRunner(ctx, path); crunErr == nil {
 			return path, nil
 		}
-		r.log.Info("crun does not work on this host; falling back to runc", "err", err)
 	}
-	path, err = exec.LookPath(Runc)
-	if err != nil {
+	path, err := exec.LookPath(Runc)
+	switch {
+	case err != nil && crunErr != nil:
+		return "", fmt.Errorf("%w: crun does not work, and runc is not installed: %w", ErrMissing, crunErr)
+	case err != nil:
 		return "", fmt.Errorf("find an OCI runtime: %w: install one (apt install crun, or runc)", err)
+	case crunErr != nil:
+		r.log.Info("crun does not work on this host; falling back to runc", "err", crunErr)
 	}
 	return path, nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/gitswarm/gitswarm/internal/hostfeatures"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -59,6 +60,9 @@ func mountScratchLayer(lower, dir, target string) error {
 	}
 	// The descriptor avoids escaping commas and colons in the path.
 	options := fmt.Sprintf("lowerdir=/proc/self/fd/%d,upperdir=%s,workdir=%s", opened.Fd(), upper, work)
+	if hostfeatures.Unprivileged() { // trusted.* attributes need the real root
+		return unix.Mount("overlay", target, "overlay", 0, options+",userxattr")
+	}
 	// These options skip syncing changes that are discarded anyway, let directories be renamed, and make
 	// chown copy no data. Some kernels lack them.
 	if unix.Mount("overlay", target, "overlay", 0, options+",volatile,index=off,redirect_dir=on,metacopy=on") == nil {

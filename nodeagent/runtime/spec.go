@@ -16,6 +16,7 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 	specs "github.com/opencontainers/runtime-spec/specs-go"
 
+	"github.com/gitswarm/gitswarm/internal/hostfeatures"
 	"github.com/gitswarm/gitswarm/nodeagent/internal/logstore"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime/shim"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -93,7 +94,11 @@ func (b *blueprint) spec(ctx context.Context) (*specs.Spec, error) {
 	if err := b.setIsolation(s); err != nil {
 		return nil, err
 	}
-	return s, b.setGPUs(s)
+	if err := b.setGPUs(s); err != nil {
+		return nil, err
+	}
+	adaptToHost(s)
+	return s, nil
 }
 
 // args is entrypoint and command, each the image's own unless the spec has
@@ -303,14 +308,13 @@ func (b *blueprint) setRlimits(s *specs.Spec) error {
 	if slices.ContainsFunc(b.Spec.Files, secret) && !slices.ContainsFunc(b.Spec.Ulimits, core) {
 		s.Process.Rlimits = append(s.Process.Rlimits, specs.POSIXRlimit{Type: "RLIMIT_CORE"})
 	}
-	names := []string{"as", "core", "cpu", "data", "fsize", "locks", "memlock", "msgqueue", "nice", "nofile", "nproc",
-		"rss", "rtprio", "rttime", "sigpending", "stack"}
 	for _, u := range b.Spec.Ulimits {
-		if !slices.Contains(names, strings.ToLower(u.Name)) {
+		name := "RLIMIT_" + strings.ToUpper(u.Name)
+		if _, known := rlimits[name]; !known {
 			return contentError("unknown ulimit %s", u.Name)
 		}
 		s.Process.Rlimits = append(s.Process.Rlimits, specs.POSIXRlimit{
-			Type: "RLIMIT_" + strings.ToUpper(u.Name),
+			Type: name,
 			Soft: uint64(u.Soft), // -1 is RLIM_INFINITY
 			Hard: uint64(u.Hard),
 		})
@@ -332,6 +336,10 @@ func (b *blueprint) setDevices(s *specs.Spec) error {
 		device.Path = d.Target
 		if device.Path == "" {
 			device.Path = d.Source
+		}
+		if hostfeatures.Unprivileged() { // mknod is denied, and an OCI runtime would bind the node's file at the target's path
+			s.Mounts = append(s.Mounts, specs.Mount{Type: "bind", Source: source, Destination: device.Path, Options: []string{"bind"}})
+			continue
 		}
 		access := d.Permissions
 		if access == "" {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -50,13 +51,15 @@ func measure(path string) (swarm.Usage, bool) {
 		return swarm.Usage{}, false
 	}
 	stat, err := group.Stat(cgroup1.IgnoreNotExist)
-	if err != nil || stat.CPU == nil || stat.Memory == nil {
+	if err != nil || stat.GetCPU().GetUsage() == nil {
 		return swarm.Usage{}, false
 	}
-	usage := swarm.Usage{
-		CPU:         time.Duration(stat.CPU.Usage.Total),
-		Memory:      int64(stat.Memory.Usage.Usage - min(stat.Memory.Usage.Usage, stat.Memory.TotalInactiveFile)),
-		MemoryLimit: limit(stat.Memory.Usage.Limit),
+	usage := swarm.Usage{CPU: time.Duration(stat.CPU.Usage.Total)}
+	if memory := stat.GetMemory().GetUsage(); memory != nil {
+		usage.Memory = int64(memory.Usage - min(memory.Usage, stat.Memory.TotalInactiveFile))
+		usage.MemoryLimit = limit(memory.Limit)
+	} else {
+		usage.Memory = residentMemory(filepath.Join("/sys/fs/cgroup/cpuacct", path))
 	}
 	if stat.Pids != nil {
 		usage.Pids = int64(stat.Pids.Current)
@@ -78,13 +81,15 @@ func measureUnified(path string) (swarm.Usage, bool) {
 		return swarm.Usage{}, false
 	}
 	stat, err := group.Stat()
-	if err != nil || stat.CPU == nil || stat.Memory == nil {
+	if err != nil || stat.CPU == nil {
 		return swarm.Usage{}, false
 	}
-	usage := swarm.Usage{
-		CPU:         time.Duration(stat.CPU.UsageUsec) * time.Microsecond,
-		Memory:      int64(stat.Memory.Usage - min(stat.Memory.Usage, stat.Memory.InactiveFile)),
-		MemoryLimit: limit(stat.Memory.UsageLimit),
+	usage := swarm.Usage{CPU: time.Duration(stat.CPU.UsageUsec) * time.Microsecond}
+	if memory := stat.GetMemory(); memory.GetUsage() > 0 {
+		usage.Memory = int64(memory.Usage - min(memory.Usage, memory.InactiveFile))
+		usage.MemoryLimit = limit(memory.UsageLimit)
+	} else {
+		usage.Memory = residentMemory(filepath.Join("/sys/fs/cgroup", path))
 	}
 	if stat.Pids != nil {
 		usage.Pids = int64(stat.Pids.Current)
@@ -94,6 +99,20 @@ func measureUnified(path string) (swarm.Usage, bool) {
 		usage.Written += int64(device.Wbytes)
 	}
 	return usage, true
+}
+
+// residentMemory sums the resident set sizes of a cgroup's processes, for a host without the memory
+// controller. A page that processes share counts once for each.
+func residentMemory(dir string) (bytes int64) {
+	pids, _ := os.ReadFile(filepath.Join(dir, "cgroup.procs")) // the container may have ended
+	for pid := range strings.FieldsSeq(string(pids)) {
+		statm, _ := os.ReadFile("/proc/" + pid + "/statm") // likewise
+		if fields := strings.Fields(string(statm)); len(fields) > 1 {
+			pages, _ := strconv.ParseInt(fields[1], 10, 64) // proc(5): a number
+			bytes += pages * int64(os.Getpagesize())
+		}
+	}
+	return bytes
 }
 
 // limit is 0 for what the kernel writes where there is none: the largest

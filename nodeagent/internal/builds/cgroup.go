@@ -21,7 +21,7 @@ const (
 	builderLeaf = "builder" // version 2 allows no processes in a cgroup that has children
 )
 
-var requiredControllers = []string{"cpu", "memory", "pids"}
+var requiredControllers = []string{"cpu", "pids"}
 
 // cgroup limits the builder and all of its steps together.
 type cgroup struct {
@@ -50,7 +50,7 @@ func checkControllers() error {
 }
 
 func controllers() []string {
-	optional := slices.DeleteFunc([]string{"io", "blkio", "cpuacct", "cpuset"}, func(name string) bool { return !hasController(name) })
+	optional := slices.DeleteFunc([]string{"io", "blkio", "cpuacct", "cpuset", "memory"}, func(name string) bool { return !hasController(name) })
 	return append(optional, requiredControllers...)
 }
 
@@ -119,6 +119,9 @@ func (c *cgroup) enable(controller string) error {
 }
 
 func (c *cgroup) limitMemory(bytes int64) error {
+	if !hasController("memory") { // the node reports that, and the kernel kills a build before any service
+		return nil
+	}
 	if c.unified {
 		c.prefer("memory.swap.max", 0)
 		return c.set("memory.max", bytes)

@@ -45,8 +45,8 @@ func KillGroup(path string) {
 	for range 100 {
 		thaw(path)
 		left := false
-		for _, root := range []string{filepath.Join(groupRoot, "pids", path), filepath.Join(groupRoot, path)} {
-			_ = filepath.WalkDir(root, func(file string, entry fs.DirEntry, err error) error {
+		for _, root := range []string{"pids", "freezer", ""} { // version 1 may lack either controller
+			_ = filepath.WalkDir(filepath.Join(groupRoot, root, path), func(file string, entry fs.DirEntry, err error) error {
 				if err == nil && entry.Name() == "cgroup.procs" {
 					left = killListed(file) || left
 				}
