@@ -60,15 +60,26 @@ const (
 	nodeAgain = 2 * time.Second
 )
 
-// openPatiently is openNode, tried several times.
+// openPatiently is openNode, tried several times. If the host is to blame, it tells the managers why, and
+// tries until the host is repaired.
 func (d *daemon) openPatiently(ctx context.Context) (*runtime.Runtime, *network.Network, error) {
-	for try := 1; ; try++ {
+	for tries := 0; ; {
 		containers, links, err := openNode(ctx, d.config, d.tellLack)
-		if err == nil || try == nodeTries {
+		if err == nil || ctx.Err() != nil {
 			return containers, links, err
 		}
+		lack, again := d.config.host().Ready(ctx), nodeAgain
+		if lack == nil && errors.Is(err, runtime.ErrMissing) {
+			lack = err
+		}
+		if lack != nil {
+			d.tellLack(ctx, lack)
+			again = requirementsAgain
+		} else if tries++; tries == nodeTries {
+			return nil, nil, err
+		}
 		d.config.Log.Warn("failed to open the container runtime or network; retrying", "err", err)
-		if sleep.For(ctx, nodeAgain) != nil {
+		if sleep.For(ctx, again) != nil {
 			return nil, nil, err
 		}
 	}
@@ -91,7 +102,9 @@ func (d *daemon) tellLack(ctx context.Context, lack error) {
 
 // runAgent opens containers and network and runs the agent.
 func (d *daemon) runAgent(ctx context.Context, now membership) error {
+	checked := d.monitorHost(ctx)
 	containers, links, err := d.openPatiently(ctx)
+	host := <-checked
 	if ctx.Err() != nil && err != nil { // the machine has left before all was open: the daemon has to clear it
 		return nil
 	}
@@ -167,6 +180,7 @@ func (d *daemon) runAgent(ctx context.Context, now membership) error {
 		},
 		Boot:       filepath.Join(d.config.RunDir, instanceFile),
 		Builder:    builder,
+		HostChecks: host,
 		History:    history,
 		Logs:       containers,
 		Rebooted:   rebooted,
@@ -182,6 +196,7 @@ func (d *daemon) runAgent(ctx context.Context, now membership) error {
 	running.Go(func() error { return agent.Run(together) })
 	running.Go(func() error { return links.Watch(together) })
 	running.Go(func() error { return links.Probe(together, agent.Redescribe) })
+	running.Go(func() error { return host.Run(together, agent.Redescribe) })
 	electing, stopElecting := context.WithCancel(together)
 	defer stopElecting()
 	elected := make(chan struct{})

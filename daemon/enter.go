@@ -10,7 +10,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gitswarm/gitswarm/daemon/doctor"
 	"github.com/gitswarm/gitswarm/internal/security/identity"
 	"github.com/gitswarm/gitswarm/internal/security/seal"
 	"github.com/gitswarm/gitswarm/internal/util/fsutil/atomicfile"
@@ -108,8 +107,7 @@ func (d *daemon) Begin(ctx context.Context, b api.Beginning, _ string) (api.Begu
 		return api.Begun{}, fmt.Errorf("create cluster: %w", err)
 	}
 	if b.Settings.Local { // its only node has to run the containers
-		host := doctor.Host{DataDir: d.config.DataDir, Runtime: d.config.Runtime, Containerd: d.config.Containerd}
-		if err := host.Ready(ctx); err != nil {
+		if err := d.config.host().Ready(ctx); err != nil {
 			return api.Begun{}, fmt.Errorf("%w: %w", runtime.ErrMissing, err)
 		}
 	}

@@ -27,7 +27,7 @@ import (
 // data folders on the same machine have other names for both. While the machine lacks
 // what containers need, lacks is told again and again.
 func openNode(ctx context.Context, config Config, lacks func(context.Context, error)) (*runtime.Runtime, *network.Network, error) {
-	name, wanted := config.instance(), config.containers()
+	wanted := config.containers()
 	if err := awaitRequirements(ctx, wanted, lacks); err != nil {
 		return nil, nil, err
 	}
@@ -35,14 +35,10 @@ func openNode(ctx context.Context, config Config, lacks func(context.Context, er
 	if err != nil {
 		return nil, nil, err
 	}
-	prefix := "gs"
-	if name != "" {
-		prefix = "g" + name[1:4]
-	}
 	_, port, _ := net.SplitHostPort(config.APIListen)
 	api, _ := net.LookupPort("tcp", port) // whoever listens there says what is wrong with it
 	links, err := network.Open(ctx, network.Options{
-		Dir: filepath.Join(config.DataDir, "network"), RunDir: config.RunDir, Prefix: prefix, Log: config.Log,
+		Dir: filepath.Join(config.DataDir, "network"), RunDir: config.RunDir, Prefix: config.networkPrefix(), Log: config.Log,
 		Balancing: network.Balancing(config.Balancing), API: uint16(api), Proxy: []string{proxyArgument},
 		ProxyCrashed: config.crashHandler(proxyArgument),
 	})
@@ -50,6 +46,14 @@ func openNode(ctx context.Context, config Config, lacks func(context.Context, er
 		return nil, nil, errors.Join(err, containers.Close())
 	}
 	return containers, links, nil
+}
+
+// networkPrefix begins the names of the daemon's links and nftables tables.
+func (c Config) networkPrefix() string {
+	if name := c.instance(); name != "" {
+		return "g" + name[1:4]
+	}
+	return "gs"
 }
 
 // containers says how the daemon runs containers.

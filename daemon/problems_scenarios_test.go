@@ -52,6 +52,11 @@ func withRoute(route swarm.Route) problemScenario {
 	})
 }
 
+func withHostFinding(f swarm.HostFinding) problemScenario {
+	f.Check, f.Text, f.Remedy = "check", "what is wrong", "what to run"
+	return always(func(c *problemCluster) { c.Nodes[0].Description.HostFindings = []swarm.HostFinding{f} })
+}
+
 func buildIn(build swarm.Build) problemScenario {
 	return always(func(c *problemCluster) {
 		build.ID, c.web().BuildID, c.push(swarm.ProblemBuilding).Builds = "b", "b", []string{"b"}
@@ -206,6 +211,12 @@ var problemScenarios = map[status.Code]problemScenario{
 	"requests-failing": always(func(c *problemCluster) {
 		c.Nodes[0].Description.FailingRoutes = []swarm.FailingRoute{{Service: "shop/web", Route: "site", Since: c.ago(time.Minute), Percent: 40}}
 	}),
+	"host-unfit":                 withHostFinding(swarm.HostFinding{Effect: swarm.HostUnfit}),
+	"host-at-risk":               withHostFinding(swarm.HostFinding{Effect: swarm.HostAtRisk}),
+	"host-unprivileged":          withHostFinding(swarm.HostFinding{Effect: swarm.HostUnprivileged}),
+	"limits-ignored":             withHostFinding(swarm.HostFinding{Effect: swarm.HostLimitsIgnored, Controllers: []string{"memory"}}),
+	"firewall-port-closed":       withHostFinding(swarm.HostFinding{Effect: swarm.HostPortClosed, Port: swarm.Port{Published: 2377}}),
+	"firewall-blocks-containers": withHostFinding(swarm.HostFinding{Effect: swarm.HostForwardingBlocked}),
 	"domain-conflict": always(func(c *problemCluster) {
 		c.Hosts = func(swarm.ServiceID, []swarm.Route) error { return errors.New("blog has the domain") }
 	}),

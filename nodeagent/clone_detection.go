@@ -154,7 +154,7 @@ func (a *Agent) awaitRenewal(ctx context.Context, requested bool) error {
 func (a *Agent) describe() swarm.NodeDescription {
 	description := a.config.Describe()
 	description.HostPorts, description.Unserved = a.hostPorts.get(), a.served.get()
-	description.FailingRoutes = a.routeHealth.Failing()
+	description.FailingRoutes, description.HostFindings = a.routeHealth.Failing(), a.hostFindings()
 	description.Volumes, description.Restarting = a.volumeReport(), a.restarting.Load()
 	description.Halted, description.Health.ClockOffset = a.halted.Load(), a.link.clock.get()
 	a.identity.mu.Lock()

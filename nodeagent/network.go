@@ -151,6 +151,7 @@ func (a *Agent) setNetwork(ctx context.Context) error {
 	var routeErr error
 	if err == nil { // replicas are within reach before they get requests
 		routeErr = a.serveRoutes(ctx, config)
+		a.checkHost(config)
 	}
 	if !slices.Equal(config.Router, a.router.Listeners()) {
 		a.passes.ask()

@@ -67,6 +67,8 @@ type Config struct {
 
 	Logs LogArchive // optional: without it, only the logs of existing containers can be read
 
+	HostChecks hostChecks // optional
+
 	History *usage.Recorder // optional: recent usage, which managers query
 
 	// FloatingIP, if set, is called after each network update. It must not block.

@@ -133,7 +133,7 @@ func (a *Agent) speak(ctx context.Context, stream wire.Stream[wire.FromAgent, wi
 	defer describe.Stop()
 	var described time.Time
 	for {
-		for {
+		for !a.owesFindings(was) {
 			m, some := a.outbox.take()
 			if !some {
 				break

@@ -119,6 +119,8 @@ type NodeDescription struct {
 
 	FailingRoutes []FailingRoute `cbor:"470,keyasint,omitempty" json:",omitempty"` // by service and route
 
+	HostFindings []HostFinding `cbor:"480,keyasint,omitempty" json:",omitempty"`
+
 	API APIStatus `cbor:"265,keyasint,omitzero"`
 
 	Volumes *VolumeReport `cbor:"160,keyasint,omitempty"`

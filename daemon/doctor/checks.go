@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/gitswarm/gitswarm/internal/floatingip"
+	"github.com/gitswarm/gitswarm/internal/hostfeatures"
 	"github.com/gitswarm/gitswarm/internal/util/bytesize"
 	"github.com/gitswarm/gitswarm/nodeagent/network"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime"
@@ -48,7 +49,7 @@ func checkKernel() Finding {
 		return Warn("", "kernel %s: cannot parse the version", release)
 	}
 	if x < leastKernel[0] || x == leastKernel[0] && y < leastKernel[1] {
-		return Fail("upgrade the kernel", "%s is older than %d.%d", release, leastKernel[0], leastKernel[1])
+		return Fail("upgrade the kernel", "%s is older than %d.%d", release, leastKernel[0], leastKernel[1]).causing(swarm.HostAtRisk)
 	}
 	return Pass("%s", release)
 }
@@ -78,40 +79,32 @@ func checkNamespaces() Finding {
 	return Pass("mount, network, pid, uts, ipc")
 }
 
-// checkCgroups looks for the controllers that limits need, in either version.
+// checkCgroups looks for the controllers that limits need.
 func checkCgroups() Finding {
-	needed := []string{"cpu", "memory", "pids"}
-	if data, err := os.ReadFile("/sys/fs/cgroup/cgroup.controllers"); err == nil {
-		return missingControllers("v2", needed, strings.Fields(string(data)))
+	version := "v1"
+	if _, err := os.Stat("/sys/fs/cgroup/cgroup.controllers"); err == nil {
+		version = "v2"
+	} else if mounted, _ := filepath.Glob("/sys/fs/cgroup/*/cgroup.procs"); len(mounted) == 0 {
+		return Fail("mount the cgroup file system", "no cgroups are mounted at /sys/fs/cgroup")
 	}
-	data, err := os.ReadFile("/proc/cgroups")
-	if err != nil {
-		return Fail("mount the cgroup file system", "read cgroups: %v", err)
+	missing := hostfeatures.MissingControllers()
+	if len(missing) == 0 {
+		return Pass("%s with cpu, cpuset, io, memory, pids", version)
 	}
-	var mounted []string
-	for _, line := range strings.Split(string(data), "\n") {
-		fields := strings.Fields(line)
-		if len(fields) == 4 && fields[3] == "1" {
-			if _, err := os.Stat(filepath.Join("/sys/fs/cgroup", fields[0])); err == nil {
-				mounted = append(mounted, fields[0])
-			}
-		}
+	remedy := "enable the controllers in the kernel, or delegate them to this container"
+	if slices.Contains(missing, hostfeatures.Memory) && !hostfeatures.Unprivileged() {
+		remedy = "add cgroup_enable=memory to the kernel's command line, and reboot"
 	}
-	return missingControllers("v1", needed, mounted)
+	return Warn(remedy, "cgroup %s has no %s controller", version, strings.Join(missing, " or ")).causing(swarm.HostLimitsIgnored)
 }
 
-func missingControllers(version string, needed, present []string) Finding {
-	var missing []string
-	for _, controller := range needed {
-		if !slices.Contains(present, controller) {
-			missing = append(missing, controller)
-		}
+// checkPrivileges detects an unprivileged LXC container, or any other user namespace.
+func checkPrivileges() Finding {
+	if !hostfeatures.Unprivileged() {
+		return Pass("not in a user namespace")
 	}
-	if len(missing) > 0 {
-		return Fail("add cgroup_enable=memory to the kernel's command line, or delegate the controllers",
-			"%s lacks %s", version, strings.Join(missing, ", "))
-	}
-	return Pass("%s with %s", version, strings.Join(needed, ", "))
+	return Warn("", "an unprivileged container: it cannot build images or mount NFS, caps ulimits, and has no IDs above %d",
+		hostfeatures.MaxGroupID()).causing(swarm.HostUnprivileged)
 }
 
 // checkRuntime tells which OCI runtime a daemon would choose by itself. What is
@@ -251,7 +244,7 @@ func examineNetwork(dataDir string) []Finding {
 
 func checkClock() Finding {
 	if year := time.Now().Year(); year < 2025 {
-		return Fail("timedatectl set-ntp true", "the system clock is set to the year %d", year)
+		return Fail("timedatectl set-ntp true", "the system clock is set to the year %d", year).causing(swarm.HostAtRisk)
 	}
 	var state unix.Timex
 	if _, err := unix.Adjtimex(&state); err != nil {

@@ -1,5 +1,5 @@
-// Package doctor runs the pre-flight checks of `gitswarm doctor`: it tests whether a host meets
-// gitswarm's requirements and suggests a remedy for each problem.
+// Package doctor runs the checks of `gitswarm doctor`: it tests whether a host meets gitswarm's
+// requirements and suggests a remedy for each problem. The daemon repeats some of them with a Monitor.
 package doctor
 
 import (
@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // Finding is the result of one check.
@@ -17,6 +19,13 @@ type Finding struct {
 	Remedy string `json:"remedy,omitempty"`
 
 	Details string `json:"details,omitempty"` // several lines, such as a stack trace
+
+	effect swarm.HostEffect // empty unless the finding predicts an outage
+}
+
+func (f Finding) causing(effect swarm.HostEffect) Finding {
+	f.effect = effect
+	return f
 }
 
 // Pass returns the finding for a check that succeeded.
@@ -31,7 +40,7 @@ func Warn(remedy, text string, args ...any) Finding {
 
 // Fail returns a finding for a problem that prevents gitswarm from running.
 func Fail(remedy, text string, args ...any) Finding {
-	return Finding{Result: "fail", Text: fmt.Sprintf(text, args...), Remedy: remedy}
+	return Finding{Result: "fail", Text: fmt.Sprintf(text, args...), Remedy: remedy, effect: swarm.HostUnfit}
 }
 
 // Examine is Host.Examine for a daemon with the default runtime.
@@ -42,7 +51,7 @@ func Examine(ctx context.Context, dataDir string, daemon func(context.Context) F
 // Examine runs every check and returns the findings in the order in which they should be fixed.
 func (h Host) Examine(ctx context.Context, daemon func(context.Context) Finding) []Finding {
 	daemonFinding := daemon(ctx)
-	checks := slices.Concat([]namedCheck{{"user", checkUser}, {"kernel", checkKernel}}, h.essentialChecks(), []namedCheck{
+	checks := slices.Concat([]namedCheck{{"user", checkUser}, {"privileges", checkPrivileges}, {"kernel", checkKernel}}, h.essentialChecks(), []namedCheck{
 		{"wireguard", checkWireGuard},
 		{"cgroups", checkCgroups},
 		{"runtime", func() Finding { return h.checkRuntime(ctx) }},

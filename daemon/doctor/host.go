@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/gitswarm/gitswarm/nodeagent/runtime"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // Host holds the daemon's settings that decide what a host needs.
@@ -47,13 +48,16 @@ type namedCheck struct {
 }
 
 func (h Host) essentialChecks() []namedCheck {
+	return append(kernelChecks(), namedCheck{"data directory", h.checkDataDir})
+}
+
+func kernelChecks() []namedCheck {
 	return []namedCheck{
 		{"overlayfs", checkOverlay},
 		{"namespaces", checkNamespaces},
 		{"nftables", checkNftables},
 		{"bridge", func() Finding { return checkLink("bridge", "bridge") }},
 		{"veth", func() Finding { return checkLink("veth", "veth") }},
-		{"data directory", h.checkDataDir},
 	}
 }
 
@@ -114,14 +118,21 @@ func existingParent(dir string) string {
 
 func checkShim() Finding {
 	if err := runtime.CheckShim(); err != nil {
-		return Warn("install gitswarm-shim next to gitswarm, or build with CGO_ENABLED=0", "exec, health checks and init cannot run: %v", err)
+		return Warn("install gitswarm-shim next to gitswarm, or build with CGO_ENABLED=0", "exec, health checks and init cannot run: %v", err).
+			causing(swarm.HostUnfit)
 	}
 	return Pass("statically linked")
 }
 
 func checkCertificates() Finding {
+	for _, bundle := range []string{"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt"} {
+		if info, err := os.Stat(bundle); err == nil && info.Size() > 0 && os.Getenv("SSL_CERT_FILE") == "" {
+			return Pass("CA certificates are installed") // a loaded pool would stay in the daemon's memory
+		}
+	}
 	if roots, err := x509.SystemCertPool(); err != nil || roots.Equal(x509.NewCertPool()) {
-		return Warn(installing("ca-certificates"), "no CA certificates: public registries and git servers are not trusted")
+		return Warn(installing("ca-certificates")+", and restart the daemon", "no CA certificates: public registries and git servers are not trusted").
+			causing(swarm.HostAtRisk)
 	}
 	return Pass("CA certificates are installed")
 }

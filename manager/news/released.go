@@ -156,7 +156,8 @@ func (e *evaluation) releasedAlert(p status.Problem) (a *alert, released bool) {
 		return e.attach(replicasPrefix+p.Subject, p), true
 	case "cron-failed", "cron-overdue", "cron-blocked":
 		return e.attach(cronPrefix+string(p.Service), p), true
-	case "route-closed", "requests-failing", "node-unserved", "crash-loop", "oom-killed":
+	case "route-closed", "requests-failing", "node-unserved", "crash-loop", "oom-killed",
+		"firewall-port-closed", "firewall-blocks-containers":
 		e.explainUnreachable(p)
 		return nil, false
 	default:

@@ -72,6 +72,7 @@ func (s Snapshot) problems(stacks []Stack) []Problem {
 	found := slices.Concat(
 		nodeProblems{s}.all(),
 		s.healthProblems(),
+		s.hostProblems(),
 		s.pathProblems(),
 		s.mtuProblems(),
 		s.certificateProblems(),

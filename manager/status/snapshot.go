@@ -55,6 +55,7 @@ type Snapshot struct {
 	Controllers []FailingController // by name; only the leader knows them
 	Receivers   []FailingReceiver   // likewise
 
+	local  bool // `gitswarm up` created the cluster
 	steady bool // omit percentages and countdowns, so that a text changes only when the state does
 
 	FloatingIP swarm.FloatingIP

@@ -8,7 +8,7 @@ import (
 )
 
 // unreachable explains why some clients cannot reach a service even if its tasks are healthy, or
-// returns "". The second result is true if only a new commit can fix the problem.
+// returns "". The second result is true if only a person can fix the problem.
 func (s Snapshot) unreachable(r swarm.StackRecord, service swarm.Service) (cause string, final bool) {
 	id := swarm.NewServiceID(r.Name, service.Name)
 	for _, route := range service.Routes {
@@ -21,6 +21,9 @@ func (s Snapshot) unreachable(r swarm.StackRecord, service swarm.Service) (cause
 		if _, found := slices.BinarySearch(node.Description.Unserved.Services, id); found && node.State != swarm.NodeDown {
 			return fmt.Sprintf("node %s does not serve %s: %s", s.Hostname(node.ID), id.Name(), node.Description.Unserved.Reason), false
 		}
+	}
+	if cause := s.firewalled(r, service); cause != "" {
+		return cause, true
 	}
 	return s.failsRequests(r, service)
 }

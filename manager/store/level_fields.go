@@ -203,6 +203,7 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.NodeDescription]("Unserved"): 15,
 
 		fieldOf[swarm.NodeDescription]("FailingRoutes"): swarm.ChangeLevel,
+		fieldOf[swarm.NodeDescription]("HostFindings"):  swarm.ChangeLevel,
 		fieldOf[swarm.Rollout]("Verifications"):         swarm.ChangeLevel,
 
 		fieldOf[swarm.Route]("GuardHost"):     15,

@@ -140,6 +140,11 @@ func (t *Queue) addUnserved(names stackSet, view *store.View, changes store.Touc
 		for _, failing := range slices.Concat(before.FailingRoutes, now.FailingRoutes) {
 			services = append(services, failing.Service)
 		}
+		if !reflect.DeepEqual(before.HostFindings, now.HostFindings) { // a firewall can cut off any stack
+			for record := range view.EachStack() {
+				names[record.Name] = true
+			}
+		}
 		for _, service := range services {
 			if _, found := view.Stack(service.Stack()); found {
 				names[service.Stack()] = true

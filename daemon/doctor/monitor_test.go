@@ -1,0 +1,95 @@
+package doctor
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/gitswarm/gitswarm/nodeagent/network"
+	netdoctor "github.com/gitswarm/gitswarm/nodeagent/network/doctor"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+var published = swarm.Port{Published: 8080, Target: 80, Protocol: swarm.TCP}
+
+// monitorBehind returns a monitor of a manager whose firewall closes every port while *closed is set.
+func monitorBehind(closed *bool) *Monitor {
+	m := &Monitor{managing: func() uint16 { return 2377 }}
+	m.firewall = func(dataPort uint16, ports []swarm.Port) (all []netdoctor.Finding, _ error) {
+		if dataPort != 0 {
+			ports = append(slices.Clone(ports), swarm.Port{Published: dataPort, Protocol: swarm.UDP})
+		}
+		for _, port := range ports {
+			all = append(all, netdoctor.Finding{Code: netdoctor.CodePortClosed, Port: port, Outage: *closed})
+		}
+		return all, nil
+	}
+	m.check(time.Now())
+	return m
+}
+
+func expectClosed(t *testing.T, m *Monitor, when, want string) {
+	t.Helper()
+	var ports []uint16
+	for _, f := range m.Findings() {
+		ports = append(ports, f.Port.Published)
+	}
+	if got := fmt.Sprint(ports); got != want {
+		t.Errorf("%s: closed ports are %s, want %s", when, got, want)
+	}
+}
+
+func TestOnlyPortsThatTheNodeNeedsAreReported(t *testing.T) {
+	m := monitorBehind(new(true))
+	config := network.Config{Node: "a", Nodes: []swarm.AssignedNode{{ID: "a", DataPath: "10.0.0.1:4789", Conduit: 23770}}}
+	m.NetworkChanged(config, nil)
+	expectClosed(t, m, "alone", "[]")
+	m.NetworkChanged(config, []swarm.Port{published})
+	expectClosed(t, m, "at once after publishing", "[8080]")
+	config.Nodes = append(config.Nodes, swarm.AssignedNode{ID: "b"})
+	m.NetworkChanged(config, nil)
+	expectClosed(t, m, "with a second node", "[2377 4789]")
+	config.Networks = []swarm.AssignedNetwork{{Encrypted: true}}
+	m.NetworkChanged(config, nil)
+	expectClosed(t, m, "with an encrypted network", "[2377 23770 23771 4789]")
+}
+
+func TestFirewallReloadIsNotReported(t *testing.T) {
+	closed := false
+	m := monitorBehind(&closed)
+	m.NetworkChanged(network.Config{}, []swarm.Port{published})
+	for i, step := range []struct {
+		closed, changes bool
+		want            string
+	}{
+		{true, false, "[]"}, {false, false, "[]"}, // a reload
+		{true, false, "[]"}, {true, true, "[8080]"}, {true, false, "[8080]"}, {false, true, "[]"},
+	} {
+		closed = step.closed
+		if changed := m.check(time.Now()); changed != step.changes {
+			t.Errorf("check %d: changed is %v", i, changed)
+		}
+		expectClosed(t, m, fmt.Sprint("check ", i), step.want)
+	}
+}
+
+func TestExpensiveCheckIsRepeatedOnlyWhileItFails(t *testing.T) {
+	m, runs, now := monitorBehind(new(false)), 0, time.Now()
+	m.checks = []watchedCheck{{passing: never, failing: time.Minute, namedCheck: namedCheck{"veth", func() Finding {
+		if runs++; runs == 1 {
+			return Fail("modprobe veth", "missing")
+		}
+		return Warn("", "of no consequence")
+	}}}}
+	if m.check(now); len(m.Findings()) != 1 || m.Findings()[0].Effect != swarm.HostUnfit {
+		t.Fatalf("findings are %+v", m.Findings())
+	}
+	for range 30 {
+		now = now.Add(checkInterval)
+		m.check(now)
+	}
+	if runs != 2 || len(m.Findings()) != 0 {
+		t.Errorf("the check ran %d times, and the findings are %+v", runs, m.Findings())
+	}
+}
