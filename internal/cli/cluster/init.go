@@ -82,7 +82,7 @@ func initCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			if begun != nil && flags.repo == "" {
-				return a.Show(*begun, func(bool) { writeBegun(a, a.Stdout, *begun) })
+				return showBegun(cmd.Context(), a, *begun)
 			}
 			return addSource(cmd.Context(), a, flags, request, begun, !beginning.forceNew)
 		},
@@ -90,6 +90,17 @@ func initCommand(a *cli.App) *cobra.Command {
 	beginning.add(cmd)
 	flags.add(cmd)
 	return a.ListFlags(cmd)
+}
+
+func showBegun(ctx context.Context, a *cli.App, begun control.Beginner) error {
+	if err := a.Show(begun, func(bool) { writeBegun(a, a.Stdout, begun) }); err != nil {
+		return err
+	}
+	client, err := a.Client()
+	if err == nil {
+		new(cli.HostWarnings).Print(ctx, a, client)
+	}
+	return err
 }
 
 // prepare does everything that can fail before the cluster is changed.
@@ -161,9 +172,15 @@ func addSource(ctx context.Context, a *cli.App, flags sourceFlags, request contr
 			return err
 		}
 	}
-	if err := a.Show(result, func(bool) { writeFound(a, source, page, plan, flags.yes) }); err != nil || !flags.wait.Wait {
+	if err := a.Show(result, func(bool) { writeFound(a, source, page, plan, flags.yes) }); err != nil {
 		return err
 	}
+	var warnings cli.HostWarnings
+	warnings.Print(ctx, a, client)
+	if !flags.wait.Wait {
+		return nil
+	}
+	defer warnings.Print(ctx, a, client) // the stacks' ports and limits are known only then
 	return cli.AwaitGoal(ctx, a, status.Goal{Source: swarm.SourceID(source.ID)}, flags.wait.Timeout)
 }
 

@@ -66,6 +66,7 @@ func addCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			(&cli.HostWarnings{Node: node.Hostname}).Print(cmd.Context(), a, add.Client)
 			return add.reportResult(node, role)
 		},
 	}
@@ -189,8 +190,12 @@ func (a *Provisioner) logStep(text string) {
 // join runs `gitswarm doctor` on the host and, if it passes, joins the host to the cluster. The
 // token is passed on stdin because other users of the host can read command lines.
 func (a *Provisioner) join(ctx context.Context, role string) error {
-	if text, err := a.host.Run(ctx, "gitswarm doctor"); err != nil {
-		return fmt.Errorf("the host cannot run containers yet; fix these problems and run the command again:\n%s", strings.TrimSpace(text))
+	report, err := a.host.Run(ctx, "gitswarm doctor")
+	if err != nil {
+		return fmt.Errorf("the host cannot run containers yet; fix these problems and run the command again:\n%s", strings.TrimSpace(report))
+	}
+	for _, warning := range doctorWarnings(report) { // now, because a closed port can make the join fail
+		fmt.Fprintf(a.App.Stderr, "%s %s: %s\n", a.App.Paint.Yellow("warning:"), a.host.destination, warning)
 	}
 	var token control.JoinToken
 	if err := a.Client.Post(ctx, "/v1/cluster/join-token", map[string]any{"role": role, "rotate": false}, &token); err != nil {
@@ -209,6 +214,16 @@ func (a *Provisioner) join(ctx context.Context, role string) error {
 		return fmt.Errorf("join the cluster: %w", err)
 	}
 	return nil
+}
+
+// doctorWarnings returns the lines of a report of `gitswarm doctor` whose result is "warn".
+func doctorWarnings(report string) (warnings []string) {
+	for line := range strings.Lines(report) {
+		if words := strings.Fields(line); len(words) > 1 && words[0] == "warn" {
+			warnings = append(warnings, strings.Join(words[1:], " "))
+		}
+	}
+	return warnings
 }
 
 // reportResult prints the node's role, or returns an error if it is not the requested one.

@@ -30,6 +30,8 @@ type deployer struct {
 	timeout time.Duration
 	watch   bool
 
+	hostWarnings cli.HostWarnings
+
 	discarded bool     // discardSynced has run
 	outdated  []string // IDs of the tasks that had synced files then
 }
@@ -153,6 +155,8 @@ func (d *deployer) post(ctx context.Context, s *snapshot) (result control.UpResu
 
 // await shows the progress of the build and the rollout, and then the URLs.
 func (d *deployer) await(ctx context.Context, s *snapshot, result control.UpResult) error {
+	d.hostWarnings.Print(ctx, d.app, d.client.Client)
+	defer d.hostWarnings.Print(ctx, d.app, d.client.Client) // the stack's ports and limits are known only then
 	goal := status.Goal{Stack: s.Name, After: result.After, Accepted: true}
 	var outcome strings.Builder
 	app := *d.app
