@@ -29,7 +29,8 @@ type box struct {
 	mark  string // file that tells a program begun anew which process that is
 	disk  string // with a system of its own, whose systemd is the first process; empty for this machine's
 
-	ownClock bool // it has a time namespace
+	ownClock bool   // it has a time namespace
+	cgroup   string // of an unprivileged box; empty for others
 }
 
 // openBox is what the first process does. It stays to collect orphans, which
@@ -55,8 +56,16 @@ const boxEnv = "GITSWARM_LAB_BOX"
 // newBox opens a box. Its mark is a file below dir. Its monotonic and boot clocks are shifted by
 // clockOffset.
 func newBox(dir, name, disk string, clockOffset time.Duration) (*box, error) {
-	b := &box{name: name, mark: filepath.Join(dir, "box-"+name), disk: disk}
+	return (&box{name: name, disk: disk}).open(dir, clockOffset)
+}
+
+func (b *box) open(dir string, clockOffset time.Duration) (*box, error) {
+	name, disk := b.name, b.disk
+	b.mark = filepath.Join(dir, "box-"+name)
 	b.first = exec.Command("bash", "-c", openBox, "box", name)
+	if b.cgroup != "" {
+		b.first = exec.Command("bash", "-c", bootUnprivilegedScript, "box", name)
+	}
 	if disk != "" {
 		b.first = exec.Command("bash", "-c", bootSystemScript, "system", name, disk, systemGroup(dir, name))
 	}
@@ -75,7 +84,11 @@ func newBox(dir, name, disk string, clockOffset time.Duration) (*box, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := b.first.Start(); err != nil {
+	start := b.first.Start
+	if b.cgroup != "" {
+		start = b.startUnprivileged
+	}
+	if err := start(); err != nil {
 		return nil, fmt.Errorf("open box %s: %w", name, err)
 	}
 	if line, err := bufio.NewReader(out).ReadString('\n'); err != nil || line != "open\n" {
@@ -191,6 +204,9 @@ func (b *box) command(args ...string) *exec.Cmd {
 		enter = append([]string{fmt.Sprintf("--time=/proc/%d/ns/time_for_children", b.pid())}, enter...)
 	}
 	cmd := exec.Command("nsenter", append(enter, args...)...)
+	if b.cgroup != "" {
+		cmd = b.enterUnprivileged(cmd.Args[1:])
+	}
 	cmd.Env = append(environWithoutProxy(), boxEnv+"="+filepath.Dir(b.mark))
 	cmd.SysProcAttr = ownGroup()
 	return cmd

@@ -29,6 +29,8 @@ type Host struct {
 	// always this machine's: time namespaces cannot shift it.
 	ClockOffset time.Duration
 
+	unprivileged bool // see AddUnprivilegedHost
+
 	cluster *Cluster
 	boxMu   sync.Mutex // lets Run and Socket be called while another goroutine boots or crashes the host
 	box     *box       // nil while it has no power
@@ -60,8 +62,11 @@ func (h *Host) Boot() (err error) {
 			return err
 		}
 	}
-	opened, err := newBox(h.cluster.dir, h.Name, h.Disk, h.ClockOffset)
-	if err != nil {
+	opened := &box{name: h.Name, disk: h.Disk}
+	if h.unprivileged {
+		opened.cgroup = systemGroup(h.cluster.dir, h.Name)
+	}
+	if _, err := opened.open(h.cluster.dir, h.ClockOffset); err != nil {
 		return err
 	}
 	h.setBox(opened)
