@@ -24,10 +24,10 @@ const (
 )
 
 // Monitor runs those of the doctor's checks that predict an outage, for as long as a daemon runs containers.
-// Disk space, memory, clock skew and ports in use are left out, because they have their own conditions.
+// Disk space, memory, clock skew, tunnels and ports in use are left out, because they have their own conditions.
 type Monitor struct {
 	checks   []watchedCheck
-	firewall func(dataPort uint16, ports []swarm.Port) ([]netdoctor.Finding, error)
+	firewall func(ports []swarm.Port) ([]netdoctor.Finding, error)
 	managing func() uint16
 	findings atomic.Pointer[[]swarm.HostFinding]
 
@@ -50,8 +50,8 @@ type watchedCheck struct {
 // managerPort returns 0 on a worker.
 func NewMonitor(ctx context.Context, h Host, prefix string, managerPort func() uint16) *Monitor {
 	m := &Monitor{managing: managerPort}
-	m.firewall = func(dataPort uint16, ports []swarm.Port) ([]netdoctor.Finding, error) {
-		return network.Firewall("", prefix, dataPort, ports...)
+	m.firewall = func(ports []swarm.Port) ([]netdoctor.Finding, error) {
+		return network.Firewall("", prefix, 0, ports...)
 	}
 	watch := func(passing, failing time.Duration, checks ...namedCheck) {
 		for _, c := range checks {
@@ -138,8 +138,8 @@ func (c *watchedCheck) due(now time.Time) bool {
 // reloaded blocks traffic for a moment.
 func (m *Monitor) checkFirewall(confirmed func(swarm.HostFinding) bool) {
 	var all []netdoctor.Finding
-	if m.needs.any() {
-		all, _ = m.firewall(m.needs.dataPort, m.needs.ports) // after an error, findings are missing but none is false
+	if m.needs.forwarding || len(m.needs.ports) > 0 {
+		all, _ = m.firewall(m.needs.ports) // after an error, findings are missing but none is false
 	}
 	before := m.blocked
 	m.suspects, m.blocked = nil, nil

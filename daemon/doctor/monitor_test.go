@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"fmt"
-	"slices"
 	"testing"
 	"time"
 
@@ -16,10 +15,7 @@ var published = swarm.Port{Published: 8080, Target: 80, Protocol: swarm.TCP}
 // monitorBehind returns a monitor of a manager whose firewall closes every port while *closed is set.
 func monitorBehind(closed *bool) *Monitor {
 	m := &Monitor{managing: func() uint16 { return 2377 }}
-	m.firewall = func(dataPort uint16, ports []swarm.Port) (all []netdoctor.Finding, _ error) {
-		if dataPort != 0 {
-			ports = append(slices.Clone(ports), swarm.Port{Published: dataPort, Protocol: swarm.UDP})
-		}
+	m.firewall = func(ports []swarm.Port) (all []netdoctor.Finding, _ error) {
 		for _, port := range ports {
 			all = append(all, netdoctor.Finding{Code: netdoctor.CodePortClosed, Port: port, Outage: *closed})
 		}
@@ -42,17 +38,14 @@ func expectClosed(t *testing.T, m *Monitor, when, want string) {
 
 func TestOnlyPortsThatTheNodeNeedsAreReported(t *testing.T) {
 	m := monitorBehind(new(true))
-	config := network.Config{Node: "a", Nodes: []swarm.AssignedNode{{ID: "a", DataPath: "10.0.0.1:4789", Conduit: 23770}}}
+	config := network.Config{Node: "a", Nodes: []swarm.AssignedNode{{ID: "a"}}}
 	m.NetworkChanged(config, nil)
 	expectClosed(t, m, "alone", "[]")
 	m.NetworkChanged(config, []swarm.Port{published})
 	expectClosed(t, m, "at once after publishing", "[8080]")
 	config.Nodes = append(config.Nodes, swarm.AssignedNode{ID: "b"})
 	m.NetworkChanged(config, nil)
-	expectClosed(t, m, "with a second node", "[2377 4789]")
-	config.Networks = []swarm.AssignedNetwork{{Encrypted: true}}
-	m.NetworkChanged(config, nil)
-	expectClosed(t, m, "with an encrypted network", "[2377 23770 23771 4789]")
+	expectClosed(t, m, "with a second node", "[2377]")
 }
 
 func TestFirewallReloadIsNotReported(t *testing.T) {

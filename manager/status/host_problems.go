@@ -96,7 +96,6 @@ func (s Snapshot) hostProblem(node *swarm.Node, f swarm.HostFinding) (Problem, b
 		p.Text = "has a firewall that cuts containers off: " + f.Text
 	case swarm.HostPortClosed:
 		p.Text = fmt.Sprintf("has a firewall that closes a port of %s: %s", s.portUser(node, f.Port), f.Text)
-		p.Cause = s.blockedPathCause(node.ID, f.Port)
 	}
 	return p, true
 }
@@ -153,25 +152,6 @@ func (s Snapshot) portUser(node *swarm.Node, port swarm.Port) string {
 		}
 	}
 	return "a service"
-}
-
-// blockedPathCause returns the ID of the problem that already reports a node's closed tunnel port, or "".
-func (s Snapshot) blockedPathCause(node swarm.NodeID, port swarm.Port) string {
-	if port.Target != 0 || port.Protocol != swarm.UDP {
-		return ""
-	}
-	reported := s.pathProblems()
-	for _, path := range NetworkPaths(s.Nodes) {
-		if path.State != swarm.PathBlocked || path.Port != port.Published || path.From != node && path.To != node {
-			continue
-		}
-		for _, p := range reported {
-			if p.Subject == s.Hostname(path.From) || p.Subject == s.Hostname(path.To) {
-				return problemID(p.Code, p.Subject)
-			}
-		}
-	}
-	return ""
 }
 
 // firewalled explains how host firewalls cut a service off, or returns "". A closed port counts only if it
