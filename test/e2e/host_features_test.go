@@ -86,7 +86,7 @@ func TestPortThatTheFirewallClosesIsReportedUntilItIsOpened(t *testing.T) {
 	}`)
 	must(t, err)
 	const remedy = "nft insert rule inet host input tcp dport 8081 accept"
-	expect(t, "init", c.initWith(1, "    ports: [\"8081:8080\"]\n"), "closes a port of shop/web", remedy)
+	expect(t, "init", c.initWith(2, "    ports: [\"8081:8080\"]\n"), "closes a port of shop/web", remedy)
 	status := c.untilPrints(h, "degraded", "status")
 	if strings.Count(status, "closes a port") != 1 {
 		t.Errorf("a single node without routes needs no other port:\n%s", status)
