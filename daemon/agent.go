@@ -63,7 +63,7 @@ const (
 // openPatiently is openNode, tried several times. If the host is to blame, it tells the managers why, and
 // tries until the host is repaired.
 func (d *daemon) openPatiently(ctx context.Context) (*runtime.Runtime, *network.Network, error) {
-	for tries := 0; ; {
+	for tries, began := 0, time.Now(); ; {
 		containers, links, err := openNode(ctx, d.config, d.tellLack)
 		if err == nil || ctx.Err() != nil {
 			return containers, links, err
@@ -74,7 +74,7 @@ func (d *daemon) openPatiently(ctx context.Context) (*runtime.Runtime, *network.
 		}
 		if lack != nil {
 			d.tellLack(ctx, lack)
-			again = requirementsAgain
+			again = max(again, min(requirementsAgain, time.Since(began))) // a new cluster's manager may not lead yet
 		} else if tries++; tries == nodeTries {
 			return nil, nil, err
 		}
@@ -90,11 +90,11 @@ func (d *daemon) openPatiently(ctx context.Context) (*runtime.Runtime, *network.
 func (d *daemon) tellLack(ctx context.Context, lack error) {
 	now, _ := d.membership()
 	why := strings.TrimPrefix(lack.Error(), runtime.ErrMissing.Error()+": ")
-	err := d.askManagers(now, func(address string) error {
+	err := errors.Join(d.registerFounder(ctx, now, why), d.askManagers(now, func(address string) error {
 		ctx, cancel := context.WithTimeout(ctx, askTime)
 		defer cancel()
 		return wire.ReportNotReady(ctx, now.self, address, why)
-	})
+	}))
 	if err != nil && ctx.Err() == nil {
 		d.config.Log.Debug("failed to report missing requirements to the managers; will retry", "err", err)
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 )
 
 // oneHost returns a cluster whose only host comes from add, and runs no daemon yet.
@@ -98,4 +99,20 @@ func TestPortThatTheFirewallClosesIsReportedUntilItIsOpened(t *testing.T) {
 	if status := c.untilPrints(h, "1/1 stacks healthy", "status"); strings.Contains(status, "firewall") {
 		t.Errorf("the problem outlasts its cause:\n%s", status)
 	}
+}
+
+func TestFirstNodeSaysWhyItCannotRunContainersUntilItIsRepaired(t *testing.T) {
+	privileges.Require(t, privileges.Programs("crun"))
+	c, h := oneHost(t, (*lab.Cluster).AddHost)
+	_, err := h.Exec(t.Context(), "sh", "-c", `set -e
+		while runc=$(command -v runc) && [ -x "$runc" ]; do mount -n --bind /dev/null "$runc"; done
+		mount -n --bind /bin/false "$(command -v crun)"`)
+	must(t, err)
+	must(t, h.StartDaemon(t.Context()))
+	c.on(h, 0, "init")
+	c.untilPrints(h, "cannot run containers: crun does not work", "status")
+
+	_, err = h.Exec(t.Context(), "sh", "-c", `umount -n "$(command -v crun)"`)
+	must(t, err)
+	c.untilPrints(h, "1/1 nodes", "status")
 }
