@@ -172,6 +172,7 @@ func TestHostFirewallDecidesAboutPublishedPorts(t *testing.T) {
 			m.config.Endpoints[0].Ports[0].Address = hostAt(0)
 			m.settle()
 			m.serve("outside", 80)
+			m.run("host", "sh", "-ec", strictPath)
 			m.install(f)
 			if all := m.firewallFindings(); len(all) == 0 || all[0].Code != doctor.CodeForwardDropped {
 				t.Errorf("before the daemon reacts, got findings %+v", all)
@@ -254,7 +255,7 @@ func (l *lab) wantLargeDatagram(address string) {
 		c.Close()
 	}
 	// IPv6 routers do not fragment, so the first datagram only teaches the client the path's MTU.
-	if host, _, _ := net.SplitHostPort(address); answered < 3 && (answered < 2 || netip.MustParseAddr(host).Is4()) {
+	if answered < 3 && (answered < 2 || netip.MustParseAddrPort(address).Addr().Is4()) {
 		l.t.Errorf("%s answered %d of 3 large datagrams", address, answered)
 	}
 }
@@ -322,7 +323,24 @@ func TestUpgradeKeepsPortsAsTheFirewallForwardsThem(t *testing.T) {
 			if slices.ContainsFunc(all, func(f doctor.Finding) bool { return f.Code == doctor.CodePortUnfiltered && !f.Outage }) != c.bypasses {
 				t.Errorf("got findings %+v", all)
 			}
+
+			l.administer("iptables-nft -I INPUT -p tcp --dport 8080 -j ACCEPT")
+			l.followFirewall()
+			l.wantOpen("tcp", hostAddress+":8080")
 		})
+	}
+}
+
+func TestPortFromDockerStaysOpenAfterTheMove(t *testing.T) {
+	t.Parallel()
+	l := newShop(t)
+	l.install(realFirewall{program: "iptables-nft", enable: "iptables-nft -P INPUT DROP; iptables-nft -P FORWARD DROP; iptables-nft -N DOCKER-USER"})
+	l.followFirewall()
+	l.wantClosed("tcp", hostAddress+":8080")
+	for _, moving := range []bool{true, false} {
+		l.config.Services[0].TakesPorts = moving
+		l.set()
+		l.wantOpen("tcp", hostAddress+":8080")
 	}
 }
 
