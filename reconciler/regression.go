@@ -54,6 +54,8 @@ func (s *step) compareResponses(sv *service, before swarm.Responses, now observa
 			continue
 		case worked && answerable:
 			evidence = fmt.Sprintf("%s, against %d %s", root, earlier.Status, then)
+		case answerable && wasSlow(measure, root) && (root.Error == "" || changesPort(sv) && !timedOut(root)):
+			evidence = fmt.Sprintf("%s, against a slow response %s", root, then)
 		case root.Atypical || mixed || sv.back:
 			continue
 		case s.view.Healthy == nil:
@@ -76,7 +78,7 @@ func (s *step) compareResponses(sv *service, before swarm.Responses, now observa
 		found.evidence = fmt.Sprintf("%d of %d requests failed, against %d of %d before the change",
 			now.Visitors.Failed, now.Visitors.Requests, before.Visitors.Failed, before.Visitors.Requests)
 	}
-	if found.text == "" && (found.evidence != "" || age < found.warmUp+evidenceTimeout) {
+	if found.text == "" && (found.evidence != "" || now.Ongoing && age < found.warmUp+evidenceTimeout) {
 		found.text = "more of them fail than before"
 	}
 	return found
@@ -85,12 +87,22 @@ func (s *step) compareResponses(sv *service, before swarm.Responses, now observa
 // workingRoot returns the response among roots that corresponds to root, if it is not an error.
 func workingRoot(roots []swarm.RootResponse, root swarm.RootResponse) (swarm.RootResponse, bool) {
 	for _, other := range roots {
-		if (other.Route == root.Route || other.URL == root.URL) && !other.Failed() {
+		if sameRoot(other, root) && !other.Failed() {
 			return other, true
 		}
 	}
 	return swarm.RootResponse{}, false
 }
+
+// wasSlow reports whether the request that corresponds to root has timed out, as the first one to an idle application
+// may. That excuses another timeout, but not an error page or a wrong port.
+func wasSlow(roots []swarm.RootResponse, root swarm.RootResponse) bool {
+	return slices.ContainsFunc(roots, func(other swarm.RootResponse) bool { return sameRoot(other, root) && timedOut(other) })
+}
+
+func sameRoot(a, b swarm.RootResponse) bool { return a.Route == b.Route || a.URL == b.URL }
+
+func timedOut(root swarm.RootResponse) bool { return root.Status == 504 && root.Error != "" }
 
 // mayRollBack reports whether the services that the rollout has stopped for good could return with their data.
 func (s *situation) mayRollBack() bool {
@@ -104,16 +116,20 @@ func (s *situation) mayRollBack() bool {
 }
 
 // warmUp returns for how long a service may respond with errors. An application that is unavailable may still be
-// starting, and a new image may be migrating data, which a rollback must not interrupt.
+// starting, and a new image may be migrating data, which a rollback must not interrupt. While a database does so,
+// its clients respond with any error.
 func (s *situation) warmUp(sv *service, unavailable bool) time.Duration {
 	newImage := func(other *service) bool {
 		return other.changed() && !other.back && !other.ends && (other.from == nil || other.from.Task.Manifest != other.to.Task.Manifest)
+	}
+	newDatabase := func(other *service) bool {
+		return newImage(other) && other != sv && mountsVolume(other.to) && len(other.to.Routes) == 0 && other.to.Task.Health == nil
 	}
 	allowed := defaultWarmUp
 	switch starting := unavailable && !changesPort(sv); {
 	case !slices.ContainsFunc(s.services, func(other *service) bool { return other.changed() || other.to == nil }):
 		return routeWarmUp
-	case unavailable && slices.ContainsFunc(s.services, newImage):
+	case unavailable && slices.ContainsFunc(s.services, newImage), s.view.Healthy != nil && slices.ContainsFunc(s.services, newDatabase):
 		return deadline(sv)
 	case starting:
 		allowed = unavailableWarmUp
@@ -123,17 +139,32 @@ func (s *situation) warmUp(sv *service, unavailable bool) time.Duration {
 	return min(max(allowed, sv.policy().Monitor), deadline(sv))
 }
 
-// changesPort reports whether the rollout sends requests to a port that no route has used before.
+// changesPort reports whether the rollout sends requests to a port that nothing has used before.
 func changesPort(sv *service) bool {
-	return sv.from != nil && !sv.back && slices.ContainsFunc(sv.want.Routes, func(route swarm.Route) bool {
-		return !slices.ContainsFunc(sv.from.Routes, func(old swarm.Route) bool { return old.Port == route.Port })
-	})
+	if sv.from == nil || sv.back {
+		return false
+	}
+	before := targetPorts(sv.from)
+	return slices.ContainsFunc(targetPorts(sv.want), func(port uint16) bool { return !slices.Contains(before, port) })
+}
+
+// targetPorts returns the container's ports that routes lead to, or else those that are published.
+func targetPorts(def *swarm.Service) (ports []uint16) {
+	for _, route := range def.Routes {
+		ports = append(ports, route.Port)
+	}
+	if len(ports) == 0 {
+		for _, port := range def.Ports {
+			ports = append(ports, port.Target)
+		}
+	}
+	return ports
 }
 
 // expectsVisitors reports whether it is worth waiting for requests to URLs other than the root.
 func expectsVisitors(sv *service, before swarm.Responses, now observation.Result) bool {
 	wait := min(visitorWait, sv.policy().Monitor) - analysisInterval // so that it ends within the monitor period
-	return before.Visitors.Requests >= expectedRequests && now.Visitors.Requests < expectedRequests && now.At.Sub(now.Began) < wait
+	return before.Visitors.Requests >= expectedRequests && now.Visitors.Requests < expectedRequests && now.At.Sub(now.CountedFrom) < wait
 }
 
 func errorRate(c swarm.ResponseCounts) float64 {

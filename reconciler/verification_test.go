@@ -14,7 +14,10 @@ import (
 // site plays the leader's observer for a fake cluster, once a second.
 type site struct {
 	*cluster
-	watches []swarm.ResponseWatch
+	watches     []swarm.ResponseWatch
+	lastFailure time.Time
+
+	quietAfterFailure bool // no more visitors come
 
 	// root and visit return the status of a request. bad is for how long a bad version has served, or negative.
 	root, visit func(bad time.Duration) int
@@ -62,18 +65,25 @@ func (s *site) tick() {
 	for _, w := range s.watches {
 		r := s.responses[w.Service]
 		if r.Key != w.Key {
-			r = observation.Result{Key: w.Key, Began: s.now}
+			r = observation.Result{Key: w.Key, Began: s.now, CountedFrom: s.now}
 		}
 		r.At, r.Roots = s.now, []swarm.RootResponse{{Route: w.Service, URL: "shop/", Status: s.root(s.badFor(w.Task))}}
+		if r.Roots[0].Status == 504 {
+			r.Roots[0].Error = "no response in time"
+		}
 		if w.OldTask != "" {
 			r.OldRoots = []swarm.RootResponse{{Route: w.Service, URL: "shop/", Status: s.root(s.badFor(w.OldTask))}}
 		}
-		for range number(s.visit != nil) * (5 + 95*number(w.Baseline)) {
+		for range number(s.visit != nil && (!s.quietAfterFailure || s.lastFailure.IsZero())) * (5 + 95*number(w.Baseline)) {
 			request := swarm.ResponseCounts{Requests: 1, Failed: number(s.visit(s.badFor(w.Task)) >= 500)}
+			if request.Failed > 0 {
+				s.lastFailure = s.now
+			}
 			if r.Visitors = r.Visitors.Plus(request); s.now.Sub(r.Began) > w.WarmUp {
 				r.Warm = r.Warm.Plus(request)
 			}
 		}
+		r.Ongoing = s.now.Sub(s.lastFailure) < observation.OngoingWindow
 		results[w.Service] = r
 	}
 	s.responses = results
@@ -108,7 +118,7 @@ func TestReleaseIsComparedWithTheServiceBeforeIt(t *testing.T) {
 		"a good release takes no longer": {want: swarm.PhaseHealthy, seconds: 5},
 		"the root fails":                 {root: fails(500, forever), seconds: 30, why: "web: shop/ returns 500, against 200 before the change"},
 		"only visitors' URLs fail":       {visit: fails(500, forever), seconds: 30, why: "against 0 of 100 before the change"},
-		"a warm-up":                      {root: fails(500, 25*time.Second), visit: fails(500, 25*time.Second), want: swarm.PhaseHealthy, seconds: 60},
+		"a warm-up":                      {root: fails(500, 25*time.Second), visit: fails(500, 25*time.Second), want: swarm.PhaseHealthy, seconds: 39},
 		"a slow start":                   {root: fails(502, 100*time.Second), want: swarm.PhaseHealthy, seconds: 100},
 		"no start":                       {root: fails(502, forever), seconds: 120},
 		"a new image migrates":           {to: "web image=web:2 port=80 env=bad", root: fails(503, 9*time.Minute), want: swarm.PhaseHealthy, seconds: 540},
@@ -117,11 +127,19 @@ func TestReleaseIsComparedWithTheServiceBeforeIt(t *testing.T) {
 		"a wrong port":                   {to: "web image=web:1 port=81", root: fails(502, forever), seconds: 5},
 		"a rename":                       {to: "app image=web:1 port=80 env=bad", root: fails(500, forever), seconds: 30},
 		"a change to the database":       {from: web + "\ndb group=data", to: web + "\ndb group=data env=bad", root: fails(500, forever), seconds: 30},
-		"it failed before":               {root: always(500), visit: always(500), want: swarm.PhaseHealthy, seconds: 30},
-		"opted out":                      {to: web + "env=bad rollback_on_errors=false", root: fails(500, forever), want: swarm.PhaseHealthy, seconds: 5},
-		"continue":                       {to: web + "env=bad on_failure=continue", root: fails(500, forever), want: swarm.PhaseHealthy, seconds: 30, why: "tolerated"},
-		"old replicas stay":              {from: web + "replicas=3", to: web + "replicas=3 env=bad", root: fails(500, forever), seconds: 30, why: "on the old version"},
-		"start-first":                    {to: web + "env=bad order=start-first", root: fails(500, forever), seconds: 30, why: "on the old version"},
+		"a new database image migrates": {
+			from: web + "\ndb image=db:1 volume=data", to: web + "\ndb image=db:2 volume=data env=bad",
+			root: fails(500, 3*time.Minute), want: swarm.PhaseHealthy, seconds: 180,
+		},
+		"a published port":    {from: "web publish=80", to: "web publish=80 env=bad", root: fails(500, forever), seconds: 30, why: "before the change"},
+		"a port without HTTP": {from: "web publish=80", to: "web publish=80 env=bad", root: always(502), want: swarm.PhaseHealthy, seconds: 5},
+		"it was slow before":  {root: func(bad time.Duration) int { return 500 + 4*number(bad < 0) }, seconds: 30, why: "against a slow response"},
+		"it stays slow":       {root: always(504), want: swarm.PhaseHealthy, seconds: 30},
+		"it failed before":    {root: always(500), visit: always(500), want: swarm.PhaseHealthy, seconds: 30},
+		"opted out":           {to: web + "env=bad rollback_on_errors=false", root: fails(500, forever), want: swarm.PhaseHealthy, seconds: 5},
+		"continue":            {to: web + "env=bad on_failure=continue", root: fails(500, forever), want: swarm.PhaseHealthy, seconds: 30, why: "tolerated"},
+		"old replicas stay":   {from: web + "replicas=3", to: web + "replicas=3 env=bad", root: fails(500, forever), seconds: 30, why: "on the old version"},
+		"start-first":         {to: web + "env=bad order=start-first", root: fails(500, forever), seconds: 30, why: "on the old version"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newSite()
@@ -168,6 +186,23 @@ func TestCommitIsRetriedWhenAnOutageThatRolledItBackEnds(t *testing.T) {
 	}
 }
 
+func TestRollbackAfterACrashIsVerifiedToo(t *testing.T) {
+	for outage, wantQuarantine := range map[time.Duration]bool{20 * time.Second: true, forever: false} {
+		s := newSite()
+		s.deploy(t, "web port=80", time.Hour)
+		s.acts = append(s.acts, parseAct(t, "web:2: dies after 2s exit 3"))
+		s.root = func(time.Duration) int {
+			turned := s.record.Rollout.Turned
+			return 200 + 300*number(!turned.IsZero() && s.now.Sub(turned) < outage)
+		}
+		r := s.deploy(t, "web port=80 image=web:2", time.Hour)
+		quarantined, blamed := len(s.record.Quarantine) > 0, !strings.Contains(r.Why, "the cause is elsewhere")
+		if r.Phase != swarm.PhaseRolledBack || r.Over.Sub(r.Turned) < 20*time.Second || quarantined != wantQuarantine || blamed != quarantined {
+			t.Errorf("with errors for %s after the rollback, want quarantine = %t:\n%s", outage, wantQuarantine, &s.out)
+		}
+	}
+}
+
 func TestSecondBadCommitIsComparedWithTheLastGoodOne(t *testing.T) {
 	s := newSite()
 	s.root = fails(500, forever)
@@ -207,6 +242,22 @@ func TestBackgroundErrorsCauseNoRollback(t *testing.T) {
 				t.Fatalf("at an error rate of %v: %s: %s", rate, r.Phase, r.Why)
 			}
 		}
+	}
+}
+
+func TestFewFailedRequestsHoldARolloutOnlyBriefly(t *testing.T) {
+	s := newSite()
+	s.deploy(t, "web port=80", time.Hour)
+	s.visit = func(bad time.Duration) int {
+		if bad < 0 {
+			return 200
+		}
+		s.visit = func(time.Duration) int { return 200 }
+		return 500
+	}
+	s.quietAfterFailure = true
+	if r := s.deploy(t, "web port=80 env=bad", time.Hour); r.Phase != swarm.PhaseHealthy || r.Over.Sub(r.Began) > 20*time.Second {
+		t.Errorf("want it to go on once the failures have ended:\n%s", &s.out)
 	}
 }
 

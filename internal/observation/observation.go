@@ -3,6 +3,7 @@
 package observation
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -13,17 +14,22 @@ import (
 // MaxWindow is the age of the oldest requests that nodes count.
 const MaxWindow = 5 * time.Minute
 
+// OngoingWindow is how long failures count as ongoing after the last one.
+const OngoingWindow = 15 * time.Second
+
 // Query asks one node about one service. It uses ages, so that clocks need not agree.
 type Query struct {
 	Service    swarm.ServiceID `cbor:"1,keyasint,omitempty"`
 	Window     time.Duration   `cbor:"2,keyasint,omitempty"` // for Report.Visitors
 	WarmWindow time.Duration   `cbor:"3,keyasint,omitempty"` // for Report.Warm
+	Baseline   bool            `cbor:"9,keyasint,omitempty"` // Window ends where the stack last changed
 
 	// With Task, the node requests the roots from that replica, once it has applied the routes with this digest.
 	Task    swarm.TaskID  `cbor:"4,keyasint,omitempty"`
 	OldTask swarm.TaskID  `cbor:"5,keyasint,omitempty"`
 	Routes  swarm.Digest  `cbor:"6,keyasint,omitempty"`
 	Timeout time.Duration `cbor:"7,keyasint,omitempty"` // of the requests for the roots
+	Ports   []swarm.Port  `cbor:"8,keyasint,omitempty"` // like Routes, for a service that has none
 }
 
 // Report is the response to a Query, or the sum of several.
@@ -33,6 +39,8 @@ type Report struct {
 
 	Roots    []swarm.RootResponse `cbor:"3,keyasint,omitempty"`
 	OldRoots []swarm.RootResponse `cbor:"4,keyasint,omitempty"` // of OldTask; requested only if one of Roots has failed
+
+	Ongoing bool `cbor:"5,keyasint,omitempty"` // one of Visitors has failed within OngoingWindow
 }
 
 // Result is what the leader knows about a swarm.ResponseWatch.
@@ -41,6 +49,9 @@ type Result struct {
 	Began time.Time
 	At    time.Time // when Report was requested; zero until there is one
 	Report
+
+	// CountedFrom is when the roots began to work. Visitors' earlier requests met an application that was starting.
+	CountedFrom time.Time
 }
 
 // DigestOf identifies the routes of a service, whether or not their encrypted steps have been filled in.
@@ -60,8 +71,19 @@ func Forwards(route swarm.Route) bool {
 	return route.Port != 0 && route.Closed == "" && !route.Maintenance.Enabled && (route.Plain || route.TLS)
 }
 
-// CanObserve reports whether a node serves routes and understands a Query.
+// OnLoopback reports whether a node can send a plain request to a published port at 127.0.0.1.
+func OnLoopback(port swarm.Port) bool {
+	return cmp.Or(port.Protocol, swarm.TCP) == swarm.TCP && !port.Host && !port.ProxyHeader &&
+		slices.Contains([]string{"", "0.0.0.0", "127.0.0.1"}, port.Address)
+}
+
+// IsWebPort reports whether a published port leads to one that usually serves HTTP. Other ports get no request,
+// because a database may take it for an attack.
+func IsWebPort(port swarm.Port) bool {
+	return OnLoopback(port) && slices.Contains([]uint16{80, 3000, 4000, 5000, 8000, 8080}, port.Target)
+}
+
+// CanObserve reports whether a node is up and understands a Query.
 func CanObserve(node swarm.Node) bool {
-	d := node.Description
-	return node.State != swarm.NodeDown && d.Level >= swarm.ChangeLevel && slices.ContainsFunc(d.HostPorts, swarm.HostPort.Answers)
+	return node.State != swarm.NodeDown && node.Description.Level >= swarm.ChangeLevel
 }

@@ -82,7 +82,7 @@ func expectsErrors(service swarm.Service) bool {
 
 // failsRequests is like unreachable, for a service that responds with errors.
 func (s Snapshot) failsRequests(r swarm.StackRecord, service swarm.Service) (cause string, final bool) {
-	if len(service.Routes) == 0 || expectsErrors(service) {
+	if len(service.Routes)+len(service.Ports) == 0 || expectsErrors(service) {
 		return "", false
 	}
 	f, found := s.failingRequests(swarm.NewServiceID(r.Name, service.Name), "")
@@ -130,7 +130,7 @@ func failingCommand(f failingRequests) string {
 	if f.Percent == 0 { // no visitor's request is in the access log
 		return "gitswarm logs " + string(f.Service)
 	}
-	return "gitswarm logs --access " + string(f.Service) + " --since 10m"
+	return "gitswarm logs --access " + string(f.Service) + " --since 10m --grep ' 5[0-9][0-9] '"
 }
 
 // precedingChange returns, for example, ", 3m after the rollout of 77aa102", or "".

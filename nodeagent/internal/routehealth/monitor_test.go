@@ -32,9 +32,9 @@ func (n *node) Outcomes(_ swarm.ServiceID, window time.Duration) ([]outcomes.Sum
 	return []outcomes.Summary{summary}, nil
 }
 
-func (n *node) RequestRoot(context.Context, swarm.Route, string, swarm.RoutePort) (swarm.RootResponse, bool) {
+func (n *node) RequestRoot(_ context.Context, route swarm.Route, _ string, _ swarm.RoutePort) (swarm.RootResponse, bool) {
 	n.requests.Add(1)
-	return swarm.RootResponse{Route: "web", Status: int(n.root.Load())}, true
+	return swarm.RootResponse{Route: route.Name, Status: int(n.root.Load())}, true
 }
 
 func (n *node) deploy(task swarm.TaskID) {
@@ -114,9 +114,62 @@ func TestFailingRootIsReportedUntilItWorks(t *testing.T) {
 	})
 }
 
-func TestOccasionalErrorsCauseNoReportAndNoRequest(t *testing.T) {
+func TestOneFailureOnAQuietSiteIsCheckedAgainstTheRoot(t *testing.T) {
+	withNode(t, func(t *testing.T, n *node) {
+		n.visit(100, "/broken", 500)
+		n.expect(t, time.Minute, false)
+		if requests := n.requests.Load(); requests > 10 {
+			t.Errorf("a scanner caused %d requests for the root in 100 seconds", requests)
+		}
+		n.root.Store(500)
+		n.visit(1, "/cart", 500)
+		n.expect(t, 20*time.Second, true)
+	})
+}
+
+func TestBaselineLeavesOutTheErrorsOfEarlierReplicas(t *testing.T) {
+	withNode(t, func(t *testing.T, n *node) {
+		n.visit(30, "/", 500)
+		n.deploy("b")
+		n.visit(2, "/", 200)
+		report, err := n.Observe(t.Context(), &observation.Query{Service: "shop/web", Window: observation.MaxWindow, Baseline: true})
+		if err != nil || report.Visitors != (swarm.ResponseCounts{Requests: 2}) {
+			t.Errorf("got %+v, %v, want two successes", report, err)
+		}
+	})
+}
+
+func TestPublishedPortIsJudgedOnceItHasServedHTTP(t *testing.T) {
+	withNode(t, func(t *testing.T, n *node) {
+		observe := func(target uint16, status int32) []swarm.RootResponse {
+			n.root.Store(status)
+			n.SetServices([]swarm.AssignedService{{
+				ID: "shop/web", Ports: []swarm.Port{{Published: 8080, Target: target}}, Backends: []swarm.Backend{{Task: "a"}},
+			}})
+			q := &observation.Query{Service: "shop/web", Task: "a", Routes: observation.DigestOf(nil), Timeout: time.Second}
+			report, err := n.Observe(t.Context(), q)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return report.Roots
+		}
+		if observe(5432, 200); n.requests.Load() > 0 {
+			t.Error("a database got a request")
+		}
+		observe(80, 502)
+		n.expect(t, time.Minute, false)
+		observe(80, 200)
+		if roots := observe(81, 502); len(roots) != 1 || roots[0].String() != "port 8080 returns 502" {
+			t.Errorf("with a wrong target: %v", roots)
+		}
+		n.expect(t, time.Minute, true)
+	})
+}
+
+func TestOccasionalErrorsCauseNoReport(t *testing.T) {
 	withNode(t, func(t *testing.T, n *node) {
 		random := rand.New(rand.NewPCG(1, 2))
+		n.visit(fewRequests, "/", 200)
 		for range 20000 {
 			status := 200
 			if random.IntN(50) == 0 {
@@ -124,9 +177,9 @@ func TestOccasionalErrorsCauseNoReportAndNoRequest(t *testing.T) {
 			}
 			n.visit(1, "/", status)
 		}
-		n.visit(300, "/broken", 500)
-		if n.reported.Load() != 0 || n.requests.Load() != 0 {
-			t.Errorf("%d reports and %d requests, want none", n.reported.Load(), n.requests.Load())
+		n.visit(200, "/broken", 500)
+		if n.reported.Load() != 0 || n.requests.Load() > 5 {
+			t.Errorf("%d reports and %d requests for 400 errors, want none and hardly any", n.reported.Load(), n.requests.Load())
 		}
 	})
 }

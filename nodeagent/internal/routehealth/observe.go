@@ -26,7 +26,14 @@ func (m *Monitor) Observe(ctx context.Context, q *observation.Query) (*observati
 	if m.proxy == nil {
 		return report, nil
 	}
-	report.Visitors, report.Warm = m.count(q.Service, q.Window), m.count(q.Service, q.WarmWindow)
+	window := q.Window
+	if q.Baseline { // the errors of a release that was just rolled back would excuse those of the next one
+		m.mu.Lock()
+		window = min(window, time.Since(m.countFrom[q.Service.Stack()]))
+		m.mu.Unlock()
+	}
+	report.Visitors, report.Ongoing = m.count(q.Service, window)
+	report.Warm, _ = m.count(q.Service, q.WarmWindow)
 	if q.Task == "" {
 		return report, nil
 	}
@@ -34,7 +41,9 @@ func (m *Monitor) Observe(ctx context.Context, q *observation.Query) (*observati
 	if err != nil {
 		return nil, err
 	}
-	routes := slices.DeleteFunc(slices.Clone(service.Routes), func(r swarm.Route) bool { return !observation.Forwards(r) })
+	m.mu.Lock()
+	routes := m.observedRoutes(service)
+	m.mu.Unlock()
 	routes = routes[:min(len(routes), maxRoots)]
 	report.Roots = m.requestRoots(ctx, service, routes, q.Task, q.Timeout)
 	switch {
@@ -48,15 +57,16 @@ func (m *Monitor) Observe(ctx context.Context, q *observation.Query) (*observati
 	return report, nil
 }
 
-func (m *Monitor) count(service swarm.ServiceID, window time.Duration) (sum swarm.ResponseCounts) {
+func (m *Monitor) count(service swarm.ServiceID, window time.Duration) (sum swarm.ResponseCounts, ongoing bool) {
 	if window <= 0 {
-		return sum
+		return sum, false
 	}
 	summaries, _ := m.proxy.Outcomes(service, window) // a proxy that restarts has lost its samples
 	for _, summary := range summaries {
 		sum = sum.Plus(summary.Counts)
+		ongoing = ongoing || time.Since(summary.LastFailure) < observation.OngoingWindow
 	}
-	return sum
+	return sum, ongoing
 }
 
 // awaitService returns the service once the node knows what the leader asks about.
@@ -67,7 +77,7 @@ func (m *Monitor) awaitService(ctx context.Context, q *observation.Query) (*swar
 		m.mu.Lock()
 		service, applied := m.service(q.Service), m.applied
 		m.mu.Unlock()
-		if service != nil && observation.DigestOf(service.Routes) == q.Routes {
+		if service != nil && observation.DigestOf(service.Routes) == q.Routes && !hasOutdatedTarget(service, q.Ports) {
 			if _, known := backendOf(service, q.Task); known {
 				return service, nil
 			}
@@ -112,6 +122,10 @@ func (m *Monitor) requestRoots(
 func (m *Monitor) requestRoot(ctx context.Context, service *swarm.AssignedService, route swarm.Route, backend swarm.Backend) (root swarm.RootResponse) {
 	port, numbered := backend.PortOf(route), service.NumberedPorts(backend)
 	address := network.RoutedAddress(backend, slices.Index(numbered[:], port.Port))
+	published, isPort := publishedAddress(service, route)
+	if isPort {
+		address, port = published, swarm.RoutePort{Port: route.Port}
+	}
 	for attempt := 0; attempt < rootAttempts && address.IsValid(); attempt++ {
 		next, ok := m.proxy.RequestRoot(ctx, route, address.String(), port)
 		if !ok || attempt > 0 && ctx.Err() != nil {
@@ -120,6 +134,9 @@ func (m *Monitor) requestRoot(ctx context.Context, service *swarm.AssignedServic
 		if root = next; !root.Failed() {
 			break
 		}
+	}
+	if isPort {
+		root.URL, root.Atypical = route.Name, true
 	}
 	return root
 }
