@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -15,6 +16,7 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
+	"github.com/gitswarm/gitswarm/internal/hostfeatures"
 	"github.com/gitswarm/gitswarm/nodeagent/network/namespace"
 )
 
@@ -79,7 +81,7 @@ func setUpNamespace() error {
 	// user may listen on port 80. IPv6 is off, but where a network has it.
 	if err := sysctl(map[string]string{
 		"net/ipv4/ip_unprivileged_port_start":    "0",
-		"net/ipv4/ping_group_range":              "0 2147483647",
+		"net/ipv4/ping_group_range":              fmt.Sprint("0 ", min(hostfeatures.MaxGroupID(), math.MaxInt32)),
 		"net/ipv6/conf/default/disable_ipv6":     "1",
 		"net/bridge/bridge-nf-call-iptables":     "0", // costs bridged packets a fifth of their speed
 		"net/bridge/bridge-nf-call-ip6tables":    "0",
