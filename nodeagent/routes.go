@@ -96,6 +96,7 @@ func (a *Agent) serveRoutes(ctx context.Context, config network.Config) error {
 	table := routingTable(services)
 	a.addAPIRoute(table)
 	if len(table.Routes) == 0 && !a.routing {
+		a.routeHealth.SetServices(services) // for their published ports
 		return nil
 	}
 	var err error
