@@ -386,9 +386,10 @@ test-packages: setup ## install, upgrade and purge the packages on fresh Debian 
 
 .PHONY: test-vm
 test-vm: UPGRADE_FROM ?= $(BEFORE)
-test-vm: setup ## the deb on two emulated Debian 13 VMs: install, node add, deploy, upgrade, reboot, power cut, build, node rm (needs root; about 30 minutes; UPGRADE_FROM=COMMIT)
-	@scripts/setup --vm
-	go test -tags vm -count=1 -v -timeout 4h ./test/vm -before '$(UPGRADE_FROM)'
+test-vm: setup ## the deb on two emulated Debian 13 VMs: ufw and firewalld, install, node add, deploy, upgrade, reboot, power cut, build, node rm (needs root; about an hour; UPGRADE_FROM=COMMIT, RUN=HostFirewalls)
+	@scripts/setup --vm --firewalls
+	go test -count=1 ./nodeagent/network -run HostFirewall
+	go test -tags vm -count=1 -v -timeout 4h ./test/vm -run '$(RUN)' -before '$(UPGRADE_FROM)'
 
 ##@ Model and chaos tests
 
