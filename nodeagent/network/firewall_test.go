@@ -94,7 +94,7 @@ func (l *lab) startFirewalld() {
 	check(l.t, os.WriteFile(filepath.Join(config, "firewalld.conf"), []byte("DefaultZone=public\nCleanupModulesOnExit=no\n"), 0o600))
 	for _, c := range []struct{ script, ready string }{
 		{"exec dbus-daemon --session --address=" + testBus, "grep -q gitswarm-test /proc/thread-self/net/unix"},
-		{"mount -t tmpfs tmpfs /run; exec firewalld --nofork --nopid --log-file /dev/null --system-config " + config, "firewall-cmd --state"},
+		{"mount -t tmpfs tmpfs /run; exec firewalld --nofork --nopid --log-file /run/firewalld.log --system-config " + config, "firewall-cmd --state"},
 	} {
 		daemon := exec.Command("unshare", "--mount", "sh", "-ec", c.script)
 		check(l.t, namespace.Enter(l.path("host"), daemon.Start))
