@@ -44,7 +44,11 @@ func affectsResponses(sv *service) bool {
 }
 
 func changesRoutes(sv *service) bool {
-	return sv.from == nil || len(sv.to.Routes) > 0 && observation.DigestOf(sv.from.Routes) != observation.DigestOf(sv.to.Routes)
+	same := func(a, b swarm.Route) bool {
+		a.Line = b.Line
+		return reflect.DeepEqual(a, b)
+	}
+	return sv.from == nil || len(sv.to.Routes) > 0 && !slices.EqualFunc(sv.from.Routes, sv.to.Routes, same)
 }
 
 func (s *situation) needsVerification(sv *service) bool {

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/util/codec"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -52,18 +51,6 @@ type Result struct {
 
 	// CountedFrom is when the roots began to work. Visitors' earlier requests met an application that was starting.
 	CountedFrom time.Time
-}
-
-// DigestOf identifies the routes of a service, whether or not their encrypted steps have been filled in.
-func DigestOf(routes []swarm.Route) swarm.Digest {
-	routes = slices.Clone(routes)
-	for i := range routes {
-		if routes[i].Line = 0; routes[i].Sealed != "" {
-			routes[i].Steps = nil
-		}
-	}
-	digest, _ := codec.Digest(routes) // routes are stored in this encoding, so it cannot fail
-	return digest
 }
 
 // Forwards reports whether a route sends visitors' requests to replicas.

@@ -31,7 +31,7 @@ func (s *streams) Observe(ctx context.Context, q observation.Query, attempt int)
 	}
 	own := slices.IndexFunc(nodes, func(n swarm.Node) bool { return n.ID == task.Node })
 	requester := nodes[(max(own, 0)+attempt)%len(nodes)].ID
-	q.Routes = observation.DigestOf(endpoint.Routes)
+	q.Routes = wire.RoutesDigest(endpoint.Routes)
 
 	ask := func(node swarm.NodeID) (*observation.Report, error) {
 		query, timeout := q, 2*q.Timeout+trafficTimeout

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/observation"
+	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/nodeagent/internal/outcomes"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -99,7 +100,7 @@ func TestOutageIsReportedOnceAndEnds(t *testing.T) {
 func TestFailingRootIsReportedUntilItWorks(t *testing.T) {
 	withNode(t, func(t *testing.T, n *node) {
 		n.root.Store(500)
-		q := &observation.Query{Service: "shop/web", Task: "b", Routes: observation.DigestOf(routes), Timeout: time.Second}
+		q := &observation.Query{Service: "shop/web", Task: "b", Routes: wire.RoutesDigest(routes), Timeout: time.Second}
 		if _, err := n.Observe(t.Context(), q); !errors.Is(err, errOutdated) {
 			t.Fatalf("for an unknown task: %v", err)
 		}
@@ -146,7 +147,7 @@ func TestPublishedPortIsJudgedOnceItHasServedHTTP(t *testing.T) {
 			n.SetServices([]swarm.AssignedService{{
 				ID: "shop/web", Ports: []swarm.Port{{Published: 8080, Target: target}}, Backends: []swarm.Backend{{Task: "a"}},
 			}})
-			q := &observation.Query{Service: "shop/web", Task: "a", Routes: observation.DigestOf(nil), Timeout: time.Second}
+			q := &observation.Query{Service: "shop/web", Task: "a", Routes: wire.RoutesDigest(nil), Timeout: time.Second}
 			report, err := n.Observe(t.Context(), q)
 			if err != nil {
 				t.Fatal(err)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/observation"
+	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/nodeagent/network"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -87,7 +88,7 @@ func (m *Monitor) awaitService(ctx context.Context, q *observation.Query) (*swar
 		m.mu.Lock()
 		service, applied := m.service(q.Service), m.applied
 		m.mu.Unlock()
-		if service != nil && observation.DigestOf(service.Routes) == q.Routes && !hasOutdatedTarget(service, q.Ports) {
+		if service != nil && wire.RoutesDigest(service.Routes) == q.Routes && !hasOutdatedTarget(service, q.Ports) {
 			if _, known := backendOf(service, q.Task); known {
 				return service, nil
 			}
