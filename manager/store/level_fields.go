@@ -203,6 +203,7 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.NodeDescription]("Unserved"): 15,
 
 		fieldOf[swarm.NodeDescription]("FailingRoutes"): swarm.ChangeLevel,
+		fieldOf[swarm.NodeDescription]("HostFindings"):  swarm.ChangeLevel,
 		fieldOf[swarm.Rollout]("Verifications"):         swarm.ChangeLevel,
 
 		fieldOf[swarm.Route]("GuardHost"):     15,
@@ -373,6 +374,9 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.Problem]("Risks"):  swarm.ChangeLevel,
 		fieldOf[meta]("Changes"):         swarm.ChangeLevel,
 		fieldOf[row]("Change"):           swarm.ChangeLevel,
+
+		fieldOf[swarm.TaskStatus]("Incomplete"): swarm.ChangeLevel,
+		fieldOf[swarm.AssignedTask]("Startup"):  swarm.ChangeLevel,
 
 		fieldOf[Command]("UpdateJoints"):    swarm.ChangeLevel,
 		fieldOf[AcceptStack]("Joint"):       swarm.ChangeLevel,

@@ -17,7 +17,7 @@ const module = "github.com/gitswarm/gitswarm/"
 
 // deciding lists the packages that only decide: values and `now` in, values
 // out, so that every decision can be replayed from a test file.
-var deciding = []string{"internal/approval", "internal/changelog", "internal/control/outageplan", "internal/floatingip/election", "internal/migrate/translate", "internal/observation", "internal/pulllimit", "internal/quorum", "internal/removal", "internal/util/prose", "internal/util/shorten", "internal/singlewriter", "internal/site/recovery", "internal/spread", "internal/volumeslots", "policy", "reconciler", "manager/allocator", "manager/claims", "manager/internal/imageupdate/versions", "manager/internal/outage", "manager/internal/guard", "manager/internal/joint", "manager/internal/manual", "manager/internal/ownership", "manager/news", "manager/previews", "manager/reviews", "manager/runs", "manager/scheduler", "manager/status", "nodeagent/converge"}
+var deciding = []string{"internal/approval", "internal/changelog", "internal/control/outageplan", "internal/floatingip/election", "internal/migrate/translate", "internal/observation", "internal/pulllimit", "internal/quorum", "internal/removal", "internal/runningjobs", "internal/util/prose", "internal/util/shorten", "internal/singlewriter", "internal/site/recovery", "internal/spread", "internal/volumeslots", "policy", "reconciler", "manager/allocator", "manager/claims", "manager/internal/imageupdate/versions", "manager/internal/outage", "manager/internal/guard", "manager/internal/joint", "manager/internal/manual", "manager/internal/ownership", "manager/news", "manager/previews", "manager/reviews", "manager/runs", "manager/scheduler", "manager/status", "nodeagent/converge"}
 
 // worldly lists what a deciding package may not reach for.
 var worldly = []string{"os", "net", "net/http", "os/exec", "log", "log/slog", "sync", "sync/atomic", "math/rand", "math/rand/v2", "crypto/rand", "context"}
@@ -34,8 +34,8 @@ var homes = map[string][]string{
 	"github.com/tidwall/btree":               {"manager/store", "internal/kv"},
 	"github.com/google/go-containerregistry": {"manager/registry", "internal/testutil/lab", "packaging/image"},
 	"github.com/containerd/containerd":       {"nodeagent/runtime", "nodeagent/runtime/shim"},
-	"github.com/vishvananda/netlink":         {"internal/floatingip", "nodeagent/network", "nodeagent/network/addresses", "nodeagent/network/balancing", "nodeagent/network/connections", "nodeagent/network/doctor", "nodeagent/network/notifications"},
-	"github.com/google/nftables":             {"internal/floatingip", "nodeagent/network", "nodeagent/network/doctor", "nodeagent/network/nft"},
+	"github.com/vishvananda/netlink":         {"internal/floatingip", "nodeagent/network", "nodeagent/network/addresses", "nodeagent/network/balancing", "nodeagent/network/connections", "nodeagent/network/internal/firewall", "nodeagent/network/notifications"},
+	"github.com/google/nftables":             {"internal/floatingip", "nodeagent/network", "nodeagent/network/doctor", "nodeagent/network/internal/firewall", "nodeagent/network/nft"},
 	"github.com/libp2p/go-yamux":             {"internal/util/tunnel"},
 	"github.com/cilium/ebpf":                 {"nodeagent/network/balancing"},
 	"github.com/moby/moby/client":            {"internal/migrate", "internal/migrate/docker", "internal/migrate/cutover"},

@@ -30,6 +30,8 @@ type deployer struct {
 	timeout time.Duration
 	watch   bool
 
+	hostWarnings cli.HostWarnings
+
 	discarded bool     // discardSynced has run
 	outdated  []string // IDs of the tasks that had synced files then
 }
@@ -45,7 +47,7 @@ func Command(a *cli.App, daemon func() (Daemon, error)) *cobra.Command {
 			"local single-node cluster. It returns when the services are healthy, and prints their URLs. A change\n" +
 			"that fails is rolled back.\n\n" +
 			"If you name services, the command starts only those and their dependencies, and keeps the ones that\n" +
-			"already run. To use variables of your shell, run it with `sudo -E`.\n\n" +
+			"already run. To use variables of your shell, run it with `sudo --preserve-env=NAME,NAME`.\n\n" +
 			"The command needs root. It refuses remote clusters, clusters that it did not create, and clusters that\n" +
 			"follow git. Its exit codes are those of `gitswarm status --wait`.",
 		Example: "  gitswarm up\n  gitswarm up --watch\n  gitswarm up db cache\n  gitswarm up -f compose.yaml -f compose.dev.yaml -p shop-dev",
@@ -153,6 +155,8 @@ func (d *deployer) post(ctx context.Context, s *snapshot) (result control.UpResu
 
 // await shows the progress of the build and the rollout, and then the URLs.
 func (d *deployer) await(ctx context.Context, s *snapshot, result control.UpResult) error {
+	d.hostWarnings.Print(ctx, d.app, d.client.Client)
+	defer d.hostWarnings.Print(ctx, d.app, d.client.Client) // the stack's ports and limits are known only then
 	goal := status.Goal{Stack: s.Name, After: result.After, Accepted: true}
 	var outcome strings.Builder
 	app := *d.app
