@@ -44,7 +44,7 @@ type Monitor struct {
 	countFrom  map[swarm.StackName]time.Time
 	watches    map[routeID]*watch
 	observing  map[swarm.ServiceID]int // the leader's queries in progress, which request the roots too
-	rootWorked map[routeID]bool        // the root has worked at some time
+	rootWorked map[routeID]bool        // of each root that was requested: it has worked at some time
 	failing    []swarm.FailingRoute
 }
 

@@ -157,7 +157,10 @@ func TestPublishedPortIsJudgedOnceItHasServedHTTP(t *testing.T) {
 		if observe(5432, 200); n.requests.Load() > 0 {
 			t.Error("a database got a request")
 		}
-		observe(80, 502)
+		observe(80, 504)
+		if len(observe(81, 502)) != 1 {
+			t.Error("a wrong target was not requested after a slow response")
+		}
 		n.expect(t, time.Minute, false)
 		observe(80, 200)
 		if roots := observe(81, 502); len(roots) != 1 || roots[0].String() != "port 8080 returns 502" {

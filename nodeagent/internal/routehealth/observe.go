@@ -166,9 +166,7 @@ func (m *Monitor) markAtypical(service swarm.ServiceID, roots []swarm.RootRespon
 	defer m.mu.Unlock()
 	for i := range roots {
 		root, id := &roots[i], routeID{service, roots[i].Route}
-		if !root.Failed() {
-			m.rootWorked[id] = true
-		}
+		m.rootWorked[id] = m.rootWorked[id] || !root.Failed()
 		root.Atypical = !m.rootWorked[id] && (root.Atypical || othersWork[root.Route])
 	}
 }

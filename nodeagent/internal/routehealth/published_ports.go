@@ -15,7 +15,7 @@ import (
 func portRouteName(port swarm.Port) string { return "port " + strconv.Itoa(int(port.Published)) }
 
 // observedRoutes returns the service's routes that forward requests, or else one for each web port. A port that
-// has worked remains one, so that a wrong target is noticed. The caller holds mu.
+// has been requested remains one, so that a wrong target is noticed. The caller holds mu.
 func (m *Monitor) observedRoutes(service *swarm.AssignedService) []swarm.Route {
 	routes := slices.DeleteFunc(slices.Clone(service.Routes), func(r swarm.Route) bool { return !observation.Forwards(r) })
 	if len(routes) > 0 {
@@ -23,7 +23,8 @@ func (m *Monitor) observedRoutes(service *swarm.AssignedService) []swarm.Route {
 	}
 	for _, port := range service.Ports {
 		name := portRouteName(port)
-		if observation.IsWebPort(port) || observation.OnLoopback(port) && m.rootWorked[routeID{service.ID, name}] {
+		_, requested := m.rootWorked[routeID{service.ID, name}]
+		if observation.IsWebPort(port) || observation.OnLoopback(port) && requested {
 			rule := swarm.RouteRule{Match: swarm.MatchHost, Values: []string{"localhost"}}
 			routes = append(routes, swarm.Route{Name: name, Rule: rule, Port: port.Target, Plain: true})
 		}
