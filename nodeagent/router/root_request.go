@@ -37,15 +37,22 @@ func (*Client) RequestRoot(ctx context.Context, route swarm.Route, address strin
 	root.Atypical = port.Scheme == swarm.SchemeH2C || !slices.Contains(route.Rule.Hosts(), target.Host) ||
 		slices.ContainsFunc(route.Steps, passesIdentity)
 	for redirects := 0; x != nil && redirects <= maxRootRedirects; redirects++ {
-		status, location, err := sendRootRequest(ctx, x, address, port.Scheme, cmp.Or(route.ServerName, x.hostName))
+		status, header, err := sendRootRequest(ctx, x, address, port.Scheme, cmp.Or(route.ServerName, x.hostName))
 		if err != nil {
 			root.Status, root.Error = explainRootError(ctx, err, port.Port)
 			root.Atypical = root.Atypical && !errors.Is(err, syscall.ECONNREFUSED)
 			break
 		}
 		root.Status = status
+		location := header.Get("Location")
 		next, err := target.Parse(location)
-		if status/100 != 3 || err != nil || *next == *target {
+		if status/100 != 3 || err != nil || location == "" {
+			break
+		}
+		if *next == *target {
+			if header.Get("Set-Cookie") == "" { // with the cookie, a browser may get further
+				root.Status, root.Error, root.Atypical = http.StatusLoopDetected, "it redirects to itself", true
+			}
 			break
 		}
 		if host := next.Hostname(); host != target.Hostname() && !slices.Contains(route.Rule.Hosts(), host) {
@@ -113,7 +120,7 @@ func forwardedRequest(route swarm.Route, target *url.URL) *exchange {
 	return x
 }
 
-func sendRootRequest(ctx context.Context, x *exchange, address string, scheme swarm.RouteScheme, serverName string) (status int, location string, _ error) {
+func sendRootRequest(ctx context.Context, x *exchange, address string, scheme swarm.RouteScheme, serverName string) (status int, _ http.Header, _ error) {
 	client := singleUseTransport(scheme, serverName)
 	client.MaxResponseHeaderBytes = maxRootResponse
 	defer client.CloseIdleConnections()
@@ -123,7 +130,7 @@ func sendRootRequest(ctx context.Context, x *exchange, address string, scheme sw
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, base+address+"/"+strings.TrimPrefix(x.path, "/")+x.query, nil)
 	if err != nil {
-		return 0, "", err
+		return 0, nil, err
 	}
 	req.Host = x.Host
 	for _, field := range x.Fields {
@@ -131,12 +138,12 @@ func sendRootRequest(ctx context.Context, x *exchange, address string, scheme sw
 	}
 	resp, err := client.RoundTrip(req)
 	if err != nil {
-		return 0, "", err
+		return 0, nil, err
 	}
 	defer resp.Body.Close()
 	// Closing early would fill the application's log with broken pipes. A body of unknown length may never end.
 	_, _ = io.CopyN(io.Discard, resp.Body, min(resp.ContentLength, maxRootResponse))
-	return resp.StatusCode, resp.Header.Get("Location"), nil
+	return resp.StatusCode, resp.Header, nil
 }
 
 // explainRootError never quotes err, which may contain the replica's output.

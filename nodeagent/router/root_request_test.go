@@ -17,6 +17,11 @@ func TestRootIsRequestedAsTheProxyWouldForwardIt(t *testing.T) {
 			http.Redirect(w, r, "/Main_Page", http.StatusFound)
 		case "https://login.test/":
 			http.Redirect(w, r, "https://other.test/", http.StatusFound)
+		case "https://cookie.test/":
+			w.Header().Set("Set-Cookie", "seen=1")
+			fallthrough
+		case "https://loop.test/":
+			http.Redirect(w, r, "https://"+r.Host+"/", http.StatusMovedPermanently)
 		default:
 			w.WriteHeader(http.StatusInternalServerError)
 		}
@@ -34,6 +39,8 @@ func TestRootIsRequestedAsTheProxyWouldForwardIt(t *testing.T) {
 			Rule:  hosts("www.shop.test", "shop.test"),
 			Steps: []swarm.RouteStep{{Redirect: &swarm.RedirectStep{Pattern: `^https://www\.(.*)`, To: "https://$1"}}, {Allow: []string{"192.0.2.1"}}},
 		},
+		"cookie.test/ returns 301":                        {Rule: hosts("cookie.test")},
+		"loop.test/ returns 508 (it redirects to itself)": {Rule: hosts("loop.test")},
 		"": {Rule: shopWith(swarm.MatchMethod, "POST")},
 	} {
 		route.Port, route.TLS = 80, true
