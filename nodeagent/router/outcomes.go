@@ -21,6 +21,12 @@ func (s *Server) sampleOutcome(x *exchange, resp *response) {
 	if !proxied && (resp.Status < 500 || r.closedReason != "" || x.inMaintenance() || len(r.pool.current.Load().all) == 0) {
 		return
 	}
+	if resp.Status == statusClientClosedRequest {
+		if r.metrics.outcomes.Abandon(x.start, time.Now()) {
+			s.failed.add(r.Service)
+		}
+		return
+	}
 	if !r.metrics.outcomes.Wants(x.client, x.start) {
 		return
 	}

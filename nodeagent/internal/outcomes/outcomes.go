@@ -23,6 +23,9 @@ const (
 	// minClients must fail on URLs that have never worked before those failures count.
 	minClients = 3
 
+	// suspiciousWait is how long a client must have waited in vain for that to say anything about the service.
+	suspiciousWait = 5 * time.Second
+
 	// A change in the error rate needs this many samples after it, and this log-likelihood ratio.
 	minAfterChange = 4
 	changeEvidence = 9
@@ -54,6 +57,8 @@ type Recorder struct {
 	mu      sync.Mutex
 	samples []sample // a ring
 	next    int
+
+	abandoned time.Time // see Summary.LastAbandoned
 
 	// The URLs that have worked, in two generations. Those in use move on to the newer one.
 	worked, workedEarlier map[uint32]bool
@@ -108,6 +113,18 @@ func (r *Recorder) Add(request Request) bool {
 	return s.failed
 }
 
+// Abandon records that a client has given up waiting for a response, and reports whether it had waited long.
+// That is no failure, because the request may be a long poll, but it is all that a service that hangs produces.
+func (r *Recorder) Abandon(start, now time.Time) bool {
+	if now.Sub(start) < suspiciousWait {
+		return false
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.abandoned = now
+	return true
+}
+
 // Summary describes the requests to a route since its error rate last changed.
 type Summary struct {
 	Route  string               `cbor:"1,keyasint,omitempty"`
@@ -119,13 +136,15 @@ type Summary struct {
 	FirstFailure time.Time `cbor:"4,keyasint,omitzero"`
 	LastFailure  time.Time `cbor:"5,keyasint,omitzero"`
 	HasWorked    bool      `cbor:"6,keyasint,omitempty"` // any request, at any time
+
+	LastAbandoned time.Time `cbor:"7,keyasint,omitzero"` // when a client last gave up after a long wait
 }
 
 // Summarize counts the requests that began after since.
 func (r *Recorder) Summarize(since time.Time) Summary {
 	r.mu.Lock()
 	samples := slices.Concat(r.samples[r.next:], r.samples[:r.next])
-	summary := Summary{HasWorked: r.worked != nil}
+	summary := Summary{HasWorked: r.worked != nil, LastAbandoned: r.abandoned}
 	r.mu.Unlock()
 
 	samples = slices.DeleteFunc(samples, func(s sample) bool { return s.start < since.UnixNano() })

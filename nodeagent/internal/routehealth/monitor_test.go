@@ -97,6 +97,22 @@ func TestOutageIsReportedOnceAndEnds(t *testing.T) {
 	}
 }
 
+func TestAbandonedRequestsAreAnOutageOnlyIfTheRootHangsToo(t *testing.T) {
+	for root, hangs := range map[int32]bool{200: false, 504: true} {
+		withNode(t, func(t *testing.T, n *node) {
+			n.visit(100, "/cart", 200)
+			n.root.Store(root)
+			for range 30 {
+				if n.recorder.Abandon(time.Now().Add(-15*time.Second), time.Now()) {
+					n.failed <- []swarm.ServiceID{"shop/web"}
+				}
+				time.Sleep(time.Second)
+			}
+			n.expect(t, 0, hangs)
+		})
+	}
+}
+
 func TestFailingRootIsReportedUntilItWorks(t *testing.T) {
 	withNode(t, func(t *testing.T, n *node) {
 		n.root.Store(500)

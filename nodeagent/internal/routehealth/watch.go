@@ -49,7 +49,8 @@ func (w *watch) update(summary outcomes.Summary, now time.Time) bool {
 	}
 	excess := 100*(counts.Failed-summary.Repeated-margin) - minPercent*counts.Requests
 	visitorsFail := excess > 0 && now.Sub(summary.LastFailure) < expireAfter
-	w.confirm = counts.Requests < fewRequests && w.requested.IsZero()
+	mayHang := now.Sub(summary.LastAbandoned) < maxRootDelay
+	w.confirm = (counts.Requests < fewRequests || mayHang) && w.requested.IsZero()
 
 	first, last := summary.FirstFailure, summary.LastFailure
 	switch {
