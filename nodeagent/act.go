@@ -305,7 +305,7 @@ func (w *worker) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	w.noteFirstStart(first, pid, true)
+	w.noteFirstStart(first, pid, false)
 	opening := w.portCheck()
 	if len(opening.ports) > 0 {
 		defer w.probes.Go(func() { w.awaitListening(opening) })

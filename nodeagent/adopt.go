@@ -56,7 +56,7 @@ func (a *Agent) adopt(ctx context.Context) error {
 			w.revive()
 		} else if w.seen.Container == converge.Running {
 			w.first = w.openFirstStart(ctx, firststart.Resume)
-			w.noteFirstStart(w.first, pids[task.ID], false)
+			w.noteFirstStart(w.first, pids[task.ID], true)
 		}
 	}
 	return nil

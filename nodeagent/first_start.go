@@ -22,7 +22,15 @@ const (
 // if the task has no data directories.
 func (w *worker) openFirstStart(ctx context.Context, open func(firststart.Container) (*firststart.Start, error)) (start *firststart.Start) {
 	w.mu.Lock()
-	c := firststart.Container{Task: w.task, Init: w.spec != nil && w.spec.Init, Runs: w.agent.runsContainer}
+	c := firststart.Container{Task: w.task, Runs: w.agent.runsContainer}
+	if w.spec != nil {
+		c.Init = w.spec.Init
+		for _, mount := range w.spec.Mounts {
+			if mount.WrittenData("") != "" {
+				c.Others = append(c.Others, mount.Target)
+			}
+		}
+	}
 	w.mu.Unlock()
 	if len(c.Task.Startup.DataDirs) == 0 {
 		return nil
@@ -45,26 +53,23 @@ func (a *Agent) runsContainer(id swarm.TaskID) bool {
 	})
 }
 
-// noteFirstStart records what a container that has started found in its data directories. A first start
-// is followed if it has a visible end: that of a database's entrypoint, or a health check that passes.
-// The latter does not apply to an application with dependencies, which often exits until they are ready.
-func (w *worker) noteFirstStart(start *firststart.Start, pid int, isNew bool) {
+// noteFirstStart records what a container that has started found in its data directories. The health check
+// of an application with dependencies does not count, because it often exits until they are ready.
+func (w *worker) noteFirstStart(start *firststart.Start, pid int, adopted bool) {
 	if start == nil {
 		return
 	}
 	w.mu.Lock()
-	checked := w.seen.Check != nil && len(w.task.DependsOn) == 0
+	checked := adopted || w.seen.Check != nil && len(w.task.DependsOn) == 0
 	w.mu.Unlock()
-	if database := start.Started(pid); isNew && !database && !checked {
-		w.finishFirstStart(start)
-	}
+	w.logUnmarkError(start.Started(pid, checked))
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.seen.FirstStart, w.seen.Initializing, w.seen.Incomplete = start.Pending(), start.Initializing(0), start.Incomplete()
 }
 
-func (w *worker) finishFirstStart(start *firststart.Start) {
-	if err := start.Finish(); err != nil {
+func (w *worker) logUnmarkError(err error) {
+	if err != nil {
 		w.agent.log.Warn("failed to record the end of a first start", "task", w.id, "err", err)
 	}
 }
@@ -89,7 +94,7 @@ func (w *worker) watchFirstStart(start *firststart.Start) {
 
 // observeFirstStart reports whether there is more to watch. A first start is over once the container
 // listens on the network, has passed its health check, has left a database's entrypoint, or exits with 0
-// by itself. One that ended without writing a file leaves nothing incomplete.
+// by itself outside of one. One that ended without writing a file leaves nothing incomplete.
 func (w *worker) observeFirstStart(start *firststart.Start, started time.Time) bool {
 	w.mu.Lock()
 	seen, netns := w.seen, w.endpoint.NetNS
@@ -106,11 +111,11 @@ func (w *worker) observeFirstStart(start *firststart.Start, started time.Time) b
 	case running:
 		over = seen.Health.Passed || listensOnNetwork(netns) || seen.Initializing && !start.Initializing(time.Since(started))
 	default:
-		completed := seen.Container == converge.Exited && seen.Exit == 0 && !seen.Lost && !asked && !seen.Left
+		completed := seen.Container == converge.Exited && seen.Exit == 0 && !seen.Lost && !asked && !seen.Left && !seen.Initializing
 		over = seen.Health.Passed || completed || !start.Wrote()
 	}
 	if over {
-		w.finishFirstStart(start)
+		w.logUnmarkError(start.Finish())
 	}
 
 	w.mu.Lock()

@@ -1,6 +1,7 @@
 package firststart
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path"
@@ -22,51 +23,77 @@ const (
 	// firstFileDelay is how long such an entrypoint may take to write its first file. Containers that
 	// only use the image's client programs never write one.
 	firstFileDelay = 15 * time.Second
+
+	maxProcesses = 32 // that are searched for the entrypoint
 )
 
-// Started records the container's first process, and reports whether its image follows that convention.
-func (s *Start) Started(pid int) (database bool) {
-	s.pid = pid
+// Started records the container's first process, and stops following what has no visible end. A database's
+// first start ends with its entrypoint, wherever it keeps its data. Any other is followed only if checked
+// says that a health check shows the end, and only in the task's DataDirs.
+func (s *Start) Started(pid int, checked bool) (err error) {
+	s.pid, s.database = pid, hasInitScriptDirectory(pid)
+	s.filling = slices.DeleteFunc(s.filling, func(dir directory) bool {
+		followed := s.database || checked && s.container.declares(dir.path)
+		if !followed {
+			err = errors.Join(err, dir.removeMark(), dir.Close())
+		}
+		return !followed
+	})
+	return err
+}
+
+func hasInitScriptDirectory(pid int) bool {
 	root, err := os.Open(fmt.Sprintf("/proc/%d/root", pid))
 	if err != nil {
 		return false // it has ended already
 	}
 	defer root.Close()
 	dir, err := openDirectory(root, initScripts)
-	s.database = err == nil && dir.Close() == nil
-	return s.database
+	return err == nil && dir.Close() == nil
 }
 
 // Initializing reports whether a database's entrypoint script is creating its data. The argument is how
-// long the container has run.
+// long the container has run. Until the first file is there, any script may be a wrapper that leads to it.
 func (s *Start) Initializing(age time.Duration) bool {
 	if !s.database || !s.Pending() {
 		return false
 	}
-	return age < execDelay || (age < firstFileDelay || s.Wrote()) && slices.ContainsFunc(s.mainProcesses(), runsEntrypoint)
+	isEntrypoint := func(name string) bool { return strings.Contains(name, "entrypoint") }
+	switch {
+	case age < execDelay:
+		return true
+	case s.Wrote():
+		return s.runs(isEntrypoint)
+	}
+	return age < firstFileDelay && s.runs(func(name string) bool { return isEntrypoint(name) || path.Ext(name) == ".sh" })
 }
 
-// mainProcesses returns the IDs of the processes that may be the container's command. An init process
-// without children is about to start it or to exit, and stands in for it.
-func (s *Start) mainProcesses() (pids []string) {
-	if s.container.Init {
-		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", s.pid)) // the pattern is valid
-		for _, file := range threads {
-			children, _ := os.ReadFile(file) // the thread may have ended
-			pids = append(pids, strings.Fields(string(children))...)
+// runs reports whether the container's command or one of its descendants has an argument with such a base
+// name. It also reports true if the command has no arguments: it is in the middle of an exec, or has just
+// exited, and neither means that the entrypoint has succeeded.
+func (s *Start) runs(matches func(name string) bool) bool {
+	pids := []string{strconv.Itoa(s.pid)}
+	if s.container.Init { // its arguments name the entrypoint for good
+		if pids = childrenOf(pids[0]); len(pids) == 0 {
+			return true
 		}
 	}
-	if len(pids) == 0 {
-		return []string{strconv.Itoa(s.pid)}
+	for i := 0; i < min(len(pids), maxProcesses); i++ {
+		line, _ := os.ReadFile("/proc/" + pids[i] + "/cmdline")
+		named := slices.ContainsFunc(strings.Split(string(line), "\x00"), func(arg string) bool { return matches(path.Base(arg)) })
+		if named || i == 0 && len(line) == 0 {
+			return true
+		}
+		pids = append(pids, childrenOf(pids[i])...)
 	}
-	return pids
+	return false
 }
 
-// runsEntrypoint also reports true for a process without a command line: it is in the middle of an exec,
-// or it has just exited, and neither means that the entrypoint has succeeded.
-func runsEntrypoint(pid string) bool {
-	line, _ := os.ReadFile("/proc/" + pid + "/cmdline")
-	return len(line) == 0 || slices.ContainsFunc(strings.Split(string(line), "\x00"), func(arg string) bool {
-		return strings.Contains(path.Base(arg), "entrypoint")
-	})
+func childrenOf(pid string) (children []string) {
+	threads, _ := filepath.Glob("/proc/" + pid + "/task/*/children") // the pattern is valid
+	for _, file := range threads {
+		list, _ := os.ReadFile(file) // the thread may have ended
+		children = append(children, strings.Fields(string(list))...)
+	}
+	return children
 }

@@ -41,6 +41,7 @@ type mark struct {
 type Container struct {
 	Task   swarm.AssignedTask
 	Mounts map[string]string // writable host paths, by their paths in the container
+	Others []string          // the targets of volumes and data directories, which an image may not declare
 	Init   bool              // process 1 is an init process, and the entrypoint is its child
 
 	// Runs reports whether another task's container runs on this node.
@@ -115,19 +116,24 @@ func examine(c Container, sort func(*Start, directory) (keep bool, err error)) (
 	return s, errors.Join(errs...)
 }
 
-// dataPaths returns the task's data directories, and the mounts below them.
-func (c Container) dataPaths() (paths []string) {
-	for _, dir := range c.Task.Startup.DataDirs {
-		dir = path.Clean(dir)
-		paths = append(paths, dir)
-		for target := range c.Mounts {
-			if strings.HasPrefix(target, dir+"/") {
-				paths = append(paths, target)
-			}
+// dataPaths returns the task's DataDirs, the mounts below them, and Others.
+func (c Container) dataPaths() []string {
+	paths := slices.Concat(c.Task.Startup.DataDirs, c.Others)
+	for i := range paths {
+		paths[i] = path.Clean(paths[i])
+	}
+	for target := range c.Mounts {
+		if c.declares(target) {
+			paths = append(paths, target)
 		}
 	}
 	slices.Sort(paths)
 	return slices.Compact(paths)
+}
+
+// declares reports whether a path is in one of the task's DataDirs.
+func (c Container) declares(name string) bool {
+	return slices.ContainsFunc(c.Task.Startup.DataDirs, func(dir string) bool { return strings.HasPrefix(name+"/", path.Clean(dir)+"/") })
 }
 
 // open opens a directory of the container on the closest mount that has it.
