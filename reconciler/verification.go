@@ -52,18 +52,44 @@ func changesRoutes(sv *service) bool {
 }
 
 func (s *situation) needsVerification(sv *service) bool {
-	return sv.to != nil && !sv.ends && len(sv.replicas) > 0 && s.judgesResponses(sv.to) && (s.forwards(sv.to) || s.keepsWebPort(sv))
+	return sv.to != nil && !sv.ends && len(sv.replicas) > 0 && s.judgesResponses(sv.to) && (s.forwards(sv.to) || s.formerWebPortOwner(sv) != nil)
 }
 
 func (s *situation) forwards(def *swarm.Service) bool {
 	return slices.ContainsFunc(s.view.Settings.Routes(def.Routes), observation.Forwards)
 }
 
-// keepsWebPort reports whether a published port may have served HTTP before the rollout, and may do so afterwards.
-// Under `gitswarm up`, a developer wants to see the error page, as under Compose.
-func (s *situation) keepsWebPort(sv *service) bool {
-	return sv.from != nil && !s.view.Record.Applied.Local() &&
-		slices.ContainsFunc(sv.from.Ports, observation.IsWebPort) && len(sv.to.Ports) > 0
+// formerWebPortOwner returns the service whose published port may have served HTTP before the rollout, if sv may do so
+// afterwards. That is sv itself, or a service from which it takes the port. Under `gitswarm up`, there is none: a
+// developer wants to see the error page, as under Compose.
+func (s *situation) formerWebPortOwner(sv *service) *service {
+	if s.view.Record.Applied.Local() || len(sv.to.Ports) == 0 {
+		return nil
+	}
+	for _, other := range append([]*service{sv}, s.services...) {
+		continues := func(p swarm.Port) bool {
+			return observation.IsWebPort(p) && (other == sv || slices.ContainsFunc(sv.to.Ports, p.SameAs))
+		}
+		if other.from != nil && slices.ContainsFunc(other.from.Ports, continues) {
+			return other
+		}
+	}
+	return nil
+}
+
+// withMovedPort returns a baseline in which a port that the rollout publishes under another number has that number.
+func withMovedPort(before swarm.Responses, now []swarm.RootResponse) swarm.Responses {
+	missingFrom := func(roots []swarm.RootResponse) func(swarm.RootResponse) bool {
+		return func(root swarm.RootResponse) bool {
+			return !slices.ContainsFunc(roots, func(other swarm.RootResponse) bool { return sameRoot(other, root) })
+		}
+	}
+	gone, added := slices.IndexFunc(before.Roots, missingFrom(now)), slices.IndexFunc(now, missingFrom(before.Roots))
+	if gone >= 0 && added >= 0 {
+		before.Roots = slices.Clone(before.Roots)
+		before.Roots[gone].Route = now[added].Route
+	}
+	return before
 }
 
 // startVerifications records the baselines of a rollout that has not changed anything yet. It reports whether it
@@ -112,7 +138,8 @@ func (s *step) isRelease() bool {
 // baselineTask returns a task that has served the service's routes so far, perhaps under another name, or nil.
 func (s *situation) baselineTask(sv *service) *task {
 	if !s.forwards(sv.to) {
-		return servingTask(sv, func(t *task) bool { return t.Spec == sv.from.Spec })
+		owner := s.formerWebPortOwner(sv)
+		return servingTask(owner, func(t *task) bool { return t.Spec == owner.from.Spec })
 	}
 	takenOver := func(old swarm.Route) bool {
 		return slices.ContainsFunc(sv.to.Routes, func(r swarm.Route) bool { return reflect.DeepEqual(r.Rule, old.Rule) })
@@ -229,7 +256,11 @@ func (s *step) verifyService(sv *service, v *swarm.Verification, d deployment) {
 		watch.OldTask = old.ID
 	}
 	result, ok := s.observed(watch)
-	found := s.compareResponses(sv, v.Before, result, old != nil)
+	before := v.Before
+	if !routed {
+		before = withMovedPort(before, result.Roots)
+	}
+	found := s.compareResponses(sv, before, result, old != nil)
 	watch.WarmUp = found.warmUp
 	s.decision.Watch = append(s.decision.Watch, watch)
 

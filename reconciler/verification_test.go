@@ -131,15 +131,16 @@ func TestReleaseIsComparedWithTheServiceBeforeIt(t *testing.T) {
 			from: web + "\ndb image=db:1 volume=data", to: web + "\ndb image=db:2 volume=data env=bad",
 			root: fails(500, 3*time.Minute), want: swarm.PhaseHealthy, seconds: 180,
 		},
-		"a published port":    {from: "web publish=80", to: "web publish=80 env=bad", root: fails(500, forever), seconds: 30, why: "before the change"},
-		"a port without HTTP": {from: "web publish=80", to: "web publish=80 env=bad", root: always(502), want: swarm.PhaseHealthy, seconds: 5},
-		"it was slow before":  {root: func(bad time.Duration) int { return 500 + 4*number(bad < 0) }, seconds: 30, why: "against a slow response"},
-		"it stays slow":       {root: always(504), want: swarm.PhaseHealthy, seconds: 30},
-		"it failed before":    {root: always(500), visit: always(500), want: swarm.PhaseHealthy, seconds: 30},
-		"opted out":           {to: web + "env=bad rollback_on_errors=false", root: fails(500, forever), want: swarm.PhaseHealthy, seconds: 5},
-		"continue":            {to: web + "env=bad on_failure=continue", root: fails(500, forever), want: swarm.PhaseHealthy, seconds: 30, why: "tolerated"},
-		"old replicas stay":   {from: web + "replicas=3", to: web + "replicas=3 env=bad", root: fails(500, forever), seconds: 30, why: "on the old version"},
-		"start-first":         {to: web + "env=bad order=start-first", root: fails(500, forever), seconds: 30, why: "on the old version"},
+		"a published port":     {from: "web publish=80", to: "web publish=80 env=bad", root: fails(500, forever), seconds: 30, why: "before the change"},
+		"a renamed port owner": {from: "web publish=80", to: "app publish=80 env=bad", root: fails(500, forever), seconds: 30, why: "before the change"},
+		"a port without HTTP":  {from: "web publish=80", to: "web publish=80 env=bad", root: always(502), want: swarm.PhaseHealthy, seconds: 5},
+		"it was slow before":   {root: func(bad time.Duration) int { return 500 + 4*number(bad < 0) }, seconds: 30, why: "against a slow response"},
+		"it stays slow":        {root: always(504), want: swarm.PhaseHealthy, seconds: 30},
+		"it failed before":     {root: always(500), visit: always(500), want: swarm.PhaseHealthy, seconds: 30},
+		"opted out":            {to: web + "env=bad rollback_on_errors=false", root: fails(500, forever), want: swarm.PhaseHealthy, seconds: 5},
+		"continue":             {to: web + "env=bad on_failure=continue", root: fails(500, forever), want: swarm.PhaseHealthy, seconds: 30, why: "tolerated"},
+		"old replicas stay":    {from: web + "replicas=3", to: web + "replicas=3 env=bad", root: fails(500, forever), seconds: 30, why: "on the old version"},
+		"start-first":          {to: web + "env=bad order=start-first", root: fails(500, forever), seconds: 30, why: "on the old version"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newSite()
@@ -284,5 +285,18 @@ func TestRestartWaitsForTheRootButNeverFailsOnIt(t *testing.T) {
 	}
 	if r := s.record.Rollout; r.Phase != swarm.PhaseHealthy || r.Over.Sub(r.Began) < defaultWarmUp {
 		t.Errorf("want it to leave the nodes time to report the errors:\n%s", &s.out)
+	}
+}
+
+func TestMovedPortIsComparedWithItsFormerNumber(t *testing.T) {
+	port := func(name string, status int) swarm.RootResponse {
+		return swarm.RootResponse{Route: name, URL: name, Status: status}
+	}
+	before, broken := swarm.Responses{Roots: []swarm.RootResponse{port("port 8080", 200)}}, port("port 8081", 500)
+	if _, worked := workingRoot(withMovedPort(before, []swarm.RootResponse{broken}).Roots, broken); !worked {
+		t.Error("a moved port has no baseline")
+	}
+	if _, worked := workingRoot(withMovedPort(before, []swarm.RootResponse{before.Roots[0], broken}).Roots, broken); worked {
+		t.Error("an added port is compared with another one")
 	}
 }
