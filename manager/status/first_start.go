@@ -8,9 +8,9 @@ import (
 )
 
 var codeDataIncomplete = define(Definition{
-	Code: "data-incomplete", Kind: "FAIL", Severity: Critical, Event: swarm.NewsFailed, Delay: immediately,
+	Code: "data-incomplete", Kind: "FAIL", Severity: Critical, Delay: immediately,
 	Meaning: "A service's first start was cut short, so its data may be incomplete.",
-	Remedy:  "Fix the cause and start over with empty data, as the message describes. `gitswarm restart` accepts the data as it is.",
+	Remedy:  "Fix the cause and start over with empty data, as `gitswarm status` describes. `gitswarm restart` accepts the data as it is.",
 })
 
 // incompleteDataProblems reports the replicas of a stack whose first start was cut short.
@@ -19,34 +19,46 @@ func (s Snapshot) incompleteDataProblems(r swarm.StackRecord) (found []Problem) 
 		if task.Status.Incomplete == "" || !task.Status.State.Running() || task.Desired != swarm.DesiredRun || s.unobserved(task) {
 			continue
 		}
-		text := fmt.Sprintf("the first start of %s was cut short, so its data in %s may be incomplete. To start over, %s. "+
-			"To keep the data as it is, run `gitswarm restart %s --wait`", s.nameOf(task), task.Status.Incomplete, s.startOverAdvice(r, task), task.Service)
+		keep := Option{"adopt", "Or keep the data as it is", fmt.Sprintf("gitswarm restart %s --wait", task.Service)}
 		found = append(found, Problem{
 			Code: codeDataIncomplete, Subject: string(r.Name), Service: task.Service, Since: task.Status.Started,
-			Text: text, Command: "gitswarm logs " + string(task.Service),
+			Text:    fmt.Sprintf("the first start of %s was cut short, so its data in %s may be incomplete", s.nameOf(task), task.Status.Incomplete),
+			Command: "gitswarm logs " + string(task.Service), Advice: &Advice{[]Option{s.startOverOption(r, task), keep}},
 		})
 	}
 	return found
 }
 
-// startOverAdvice says how to give a task empty data.
-func (s Snapshot) startOverAdvice(r swarm.StackRecord, task swarm.Task) string {
+// incompleteData is like unreachable, for a service whose first start was cut short.
+func (s Snapshot) incompleteData(r swarm.StackRecord, service swarm.Service) string {
+	for _, task := range s.Tasks[r.Name] {
+		if task.Status.Incomplete != "" && task.Service.Name() == service.Name && serves(task) {
+			return "the first start of " + s.nameOf(task) + " was cut short"
+		}
+	}
+	return ""
+}
+
+// startOverOption says how to give a task empty data.
+func (s Snapshot) startOverOption(r swarm.StackRecord, task swarm.Task) Option {
+	const fix = "Fix the cause, and start over"
 	content, _ := s.ContentOf(Target(r))
 	service, _ := content.Service(task.Service.Name())
-	empty := "empty that directory"
-	switch mount := service.Task.StorageOf(task.Status.Incomplete).Mount; {
+	mount, dir := service.Task.StorageOf(task.Status.Incomplete).Mount, task.Status.Incomplete
+	switch {
 	case mount == nil || mount.Anonymous():
-		return "remove the service and add it again"
+		return Option{Kind: "release", Text: fix + " by removing the service and adding it again"}
 	case mount.Kind == swarm.MountBind:
-		empty = fmt.Sprintf("empty %s on %s", mount.Source, s.Hostname(task.Node))
+		dir = mount.Source + " on " + s.Hostname(task.Node)
 	case mount.Kind == swarm.MountVolume:
 		for _, volume := range s.Volumes {
 			if volume.ID == swarm.NewVolumeID(task.ID.VolumeStack(task.Service), mount.Source) && volume.Node == task.Node && volume.Current() {
-				empty = "run `" + s.releaseOption(volume).Command + "`"
+				command := fmt.Sprintf("gitswarm stop %s --wait && %s && gitswarm start %[1]s", r.Name, s.releaseOption(volume).Command)
+				return Option{"release", fix + " with an EMPTY volume", command}
 			}
 		}
 	}
-	return fmt.Sprintf("run `gitswarm stop %s --wait`, %s, and run `gitswarm start %[1]s`", r.Name, empty)
+	return Option{Kind: "release", Text: fix + ": stop the stack, empty " + dir + ", and start it again"}
 }
 
 // incompleteDataOutcome ends a wait for a stack whose data only an operator can complete or accept. It
@@ -58,7 +70,7 @@ func (w wait) incompleteDataOutcome(r swarm.StackRecord) (Outcome, bool) {
 			return t.Service == problem.Service && t.Run == nil && t.Status.State.Running() && t.Generation < r.Generation[name]
 		})
 		if !restarts && (len(w.goal.Services) == 0 || slices.Contains(w.goal.Services, name)) {
-			return Outcome{CodeFailed, "failed", fmt.Sprintf("%s: %s", r.Name, problem.Text)}, true
+			return Outcome{CodeFailed, "failed", fmt.Sprintf("%s: %s → gitswarm status %[1]s", r.Name, problem.Text)}, true
 		}
 	}
 	return Outcome{}, false

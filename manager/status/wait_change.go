@@ -171,8 +171,11 @@ func (w wait) judgeWithoutPart(r swarm.StackRecord) (outcome Outcome, decided, f
 	return outcome, decided, true
 }
 
-// needsOperator reports whether a pending part is held up by something that its record cannot know.
+// needsOperator reports whether an unfinished part is held up by something that its record cannot know.
 func (w wait) needsOperator(r swarm.StackRecord, source swarm.Source, part *changelog.Part) bool {
+	if _, incomplete := w.incompleteDataOutcome(r); incomplete {
+		return true
+	}
 	return part.State.Outcome == changelog.Pending && (source.Suspended != "" || detached(r, source) || w.cannotHaveVolume(r))
 }
 

@@ -73,9 +73,10 @@ volumes: {data: {}}
 		t.Helper()
 		w.untilImportIsHalfway()
 		w.run(0, "exec", "shop/db", "--", "touch", "/tmp/fail", "/tmp/continue")
-		output := w.run(2, "status", "--wait", "--timeout", "90s")
-		expect(t, "the outcome", output, "the first start of db.1 was cut short")
-		for _, match := range regexp.MustCompile("`gitswarm ([^`]*)`").FindAllStringSubmatch(output, 4) {
+		expect(t, "the outcome", w.wait(w.first, 2), "the first start of db.1 was cut short")
+		output, _ := w.Run(t.Context(), "status")
+		expect(t, "the stack's state", output, "degraded")
+		for _, match := range regexp.MustCompile(`gitswarm ((?:stop|volume|start|restart) [^&\n]*)`).FindAllStringSubmatch(output, -1) {
 			advice = append(advice, match[1])
 		}
 		if len(advice) != 4 {

@@ -76,7 +76,7 @@ function logsOf(problem) {
 function pageFor(problem) {
   const { subject, command = "", advice } = problem;
   const name = stackOf(problem), stack = name && `stacks/${encodeURIComponent(name)}`;
-  if (advice) return [`volumes/${encodeURI(subject)}`, "Recover volume"];
+  if (advice && subject !== name) return [`volumes/${encodeURI(subject)}`, "Recover volume"];
   if (command.startsWith("gitswarm approve")) return [stack ? `${stack}/changes` : `plan/${encodeURIComponent(subject)}`, "Review"];
   const [, id, owner] = /^gitswarm logs ((\w[^\s/]*)\S*)/.exec(command) ?? [];
   if (live.stacks.get(owner)?.services.some((service) => service.id === id && service.starts)) return [`cron/${encodeURI(id)}`, "View job"];
