@@ -76,6 +76,12 @@ func (m *Monitor) SetServices(services []swarm.AssignedService) {
 		if old != nil && (!slices.EqualFunc(old.Backends, s.Backends, sameTask) || !reflect.DeepEqual(old.Routes, s.Routes)) {
 			m.countFrom[s.ID.Stack()] = now
 		}
+		if old != nil && len(old.Routes) == 0 && len(s.Backends) > 0 { // a domain that it takes over may never have been tried
+			for _, route := range s.Routes {
+				m.watch(routeID{s.ID, route.Name})
+				m.wakeUp()
+			}
+		}
 	}
 	m.services = services
 	maps.DeleteFunc(m.rootWorked, func(id routeID, _ bool) bool { return m.service(id.service) == nil })
@@ -143,6 +149,13 @@ func (m *Monitor) watch(id routeID) *watch {
 		m.watches[id] = new(watch)
 	}
 	return m.watches[id]
+}
+
+func (m *Monitor) wakeUp() {
+	select {
+	case m.wake <- struct{}{}:
+	default:
+	}
 }
 
 // checkAll updates the result of Failing, and reports whether any route is still watched.
@@ -231,10 +244,7 @@ func (m *Monitor) noteRoots(service swarm.ServiceID, roots []swarm.RootResponse)
 		case root.Failed() && !root.Atypical:
 			w = m.watch(id)
 			w.root, w.requested = root, time.Now()
-			select {
-			case m.wake <- struct{}{}:
-			default:
-			}
+			m.wakeUp()
 		case w != nil && w.root.Failed():
 			w.root = swarm.RootResponse{}
 			m.countFrom[service.Stack()] = time.Now() // the visitors' failures had the same cause

@@ -113,6 +113,15 @@ func TestAbandonedRequestsAreAnOutageOnlyIfTheRootHangsToo(t *testing.T) {
 	}
 }
 
+func TestBrokenServiceThatTakesOverADomainIsReportedWithoutVisitors(t *testing.T) {
+	withNode(t, func(t *testing.T, n *node) {
+		n.root.Store(500)
+		n.SetServices([]swarm.AssignedService{{ID: "shop/web"}})
+		n.deploy("a")
+		n.expect(t, 30*time.Second, true)
+	})
+}
+
 func TestFailingRootIsReportedUntilItWorks(t *testing.T) {
 	withNode(t, func(t *testing.T, n *node) {
 		n.root.Store(500)
