@@ -35,7 +35,11 @@ func (n *node) Outcomes(_ swarm.ServiceID, window time.Duration) ([]outcomes.Sum
 
 func (n *node) RequestRoot(_ context.Context, route swarm.Route, _ string, _ swarm.RoutePort) (swarm.RootResponse, bool) {
 	n.requests.Add(1)
-	return swarm.RootResponse{Route: route.Name, Status: int(n.root.Load())}, true
+	root := swarm.RootResponse{Route: route.Name, Status: int(n.root.Load())}
+	if root.Status == 504 {
+		root.Error = "no response in time"
+	}
+	return root, true
 }
 
 func (n *node) deploy(task swarm.TaskID) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/observation"
 	"github.com/gitswarm/gitswarm/internal/wire"
+	"github.com/gitswarm/gitswarm/nodeagent/internal/outcomes"
 	"github.com/gitswarm/gitswarm/nodeagent/network"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -153,13 +154,13 @@ func (m *Monitor) requestRoot(ctx context.Context, service *swarm.AssignedServic
 }
 
 // markAtypical applies what the node has seen before. A root that has worked is typical. One that has not is
-// atypical if other URLs have.
+// atypical if other URLs have, unless it hangs while visitors give up waiting too.
 func (m *Monitor) markAtypical(service swarm.ServiceID, roots []swarm.RootResponse) {
-	othersWork := map[string]bool{}
+	others := map[string]outcomes.Summary{}
 	if slices.ContainsFunc(roots, swarm.RootResponse.Failed) {
 		summaries, _ := m.proxy.Outcomes(service, 0)
 		for _, summary := range summaries {
-			othersWork[summary.Route] = summary.HasWorked
+			others[summary.Route] = summary
 		}
 	}
 	m.mu.Lock()
@@ -167,6 +168,7 @@ func (m *Monitor) markAtypical(service swarm.ServiceID, roots []swarm.RootRespon
 	for i := range roots {
 		root, id := &roots[i], routeID{service, roots[i].Route}
 		m.rootWorked[id] = m.rootWorked[id] || !root.Failed()
-		root.Atypical = !m.rootWorked[id] && (root.Atypical || othersWork[root.Route])
+		allHang := observation.TimedOut(*root) && time.Since(others[root.Route].LastAbandoned) < expireAfter
+		root.Atypical = !m.rootWorked[id] && (root.Atypical || others[root.Route].HasWorked && !allHang)
 	}
 }
