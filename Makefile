@@ -365,7 +365,7 @@ test-workflows: setup-data ## the tests behind the tag "workflows": up, environm
 	@gitea=$$(scripts/gitea) && PATH="$$gitea:$$PATH" scripts/test-tag workflows
 
 .PHONY: test-applications
-test-applications: setup ## mistakes and good releases of WordPress, MediaWiki and Gitea without health checks (needs root; about 12 minutes; RUN=REGEXP selects stacks)
+test-applications: setup ## mistakes and good releases of WordPress, MediaWiki and Gitea without health checks (needs root; up to 25 minutes; RUN=REGEXP selects stacks)
 	@scripts/databases gitea
 	go test -tags applications -count=1 -vet=off -v -timeout 60m ./test/applications $(if $(RUN),-run='/$(RUN)')
 
