@@ -9,6 +9,8 @@ import (
 
 type forwardAuthView struct{ View }
 
+func (forwardAuthView) Nodes() []swarm.Node { return nil }
+
 func (forwardAuthView) Endpoints() []swarm.Endpoint {
 	route := swarm.Route{Name: "site", Plain: true, Steps: []swarm.RouteStep{{Ask: &swarm.ForwardAuth{URL: "http://login:4180"}}}}
 	return []swarm.Endpoint{{Service: "auth/login"}, {Service: "shop/web", Routes: []swarm.Route{route}}}
