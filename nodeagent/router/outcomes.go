@@ -18,13 +18,13 @@ func (s *Server) sampleOutcome(x *exchange, resp *response) {
 	if r == nil || r.pool == nil || r.toManagers() {
 		return
 	}
-	if !proxied && (resp.Status < 500 || r.closedReason != "" || x.inMaintenance() || len(r.pool.current.Load().all) == 0) {
-		return
-	}
 	if resp.Status == statusClientClosedRequest {
 		if r.metrics.outcomes.Abandon(x.start, time.Now()) {
 			s.failed.add(r.Service)
 		}
+		return
+	}
+	if !proxied && (resp.Status < 500 || r.closedReason != "" || x.inMaintenance() || len(r.pool.current.Load().all) == 0) {
 		return
 	}
 	if !r.metrics.outcomes.Wants(x.client, x.start) {

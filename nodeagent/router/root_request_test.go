@@ -64,3 +64,18 @@ func TestMaintenancePageIsNoFailedRequest(t *testing.T) {
 		}
 	}
 }
+
+// The proxy has released the replica by the time that it records such a request.
+func TestRequestAbandonedAfterALongWaitMakesItsServiceSuspect(t *testing.T) {
+	for waited, want := range map[time.Duration]int{-time.Hour: 0, time.Minute: 1} {
+		h := newHarness(t)
+		h.addRoute("shop.test", func(*swarm.Route) {}, startUpstream(t, func(http.ResponseWriter, *http.Request) {}))
+		h.apply()
+		for _, r := range h.current.Load().routes {
+			h.sampleOutcome(&exchange{route: r, start: time.Now().Add(-waited)}, textResponse(statusClientClosedRequest, ""))
+		}
+		if got := len(h.failed.drain()); got != want {
+			t.Errorf("after %s: %d suspect services, want %d", waited, got, want)
+		}
+	}
+}
