@@ -79,7 +79,7 @@ func (l *lab) administer(script string) string {
 	l.t.Helper()
 	const private = `mount -t tmpfs tmpfs /run
 		netfilter_persistent() { :; }
-		if [ -d /etc/ufw ]; then
+		if [ -d /usr/share/ufw ]; then
 			[ -d "$0" ] || { cp -r /etc/ufw "$0"; cp /usr/share/ufw/ufw.conf /usr/share/ufw/iptables/*.rules "$0"; cp /etc/default/ufw "$0/default"; }
 			mount --bind "$0/default" /etc/default/ufw; mount --bind "$0" /etc/ufw
 		fi
