@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/observation"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -22,12 +23,8 @@ func (s *situation) rollsBackOnErrors(def *swarm.Service) bool {
 	return len(s.view.Settings.Routes(def.Routes)) > 0 && s.judgesResponses(def)
 }
 
-// judgesResponses returns the service's rollback_on_errors, or its default.
 func (s *situation) judgesResponses(def *swarm.Service) bool {
-	if def.RollbackOnErrors != nil {
-		return *def.RollbackOnErrors
-	}
-	return s.view.Settings.RollbackOnErrors || def.Canary.Weight > 0
+	return observation.Judged(def, s.view.Settings.RollbackOnErrors)
 }
 
 // needsAnalysis reports whether the rollout replaces a version of the service that the new one

@@ -29,6 +29,9 @@ type Query struct {
 	Routes  swarm.Digest  `cbor:"6,keyasint,omitempty"`
 	Timeout time.Duration `cbor:"7,keyasint,omitempty"` // of the requests for the roots
 	Ports   []swarm.Port  `cbor:"8,keyasint,omitempty"` // like Routes, for a service that has none
+
+	// Withheld are routes that the service has yet to take over. Their roots are requested too.
+	Withheld []swarm.Route `cbor:"10,keyasint,omitempty"`
 }
 
 // Report is the response to a Query, or the sum of several.
@@ -40,6 +43,7 @@ type Report struct {
 	OldRoots []swarm.RootResponse `cbor:"4,keyasint,omitempty"` // of OldTask; requested only if one of Roots has failed
 
 	Ongoing bool `cbor:"5,keyasint,omitempty"` // one of Visitors has failed within OngoingWindow
+	Overdue bool `cbor:"6,keyasint,omitempty"` // a visitor is waiting unusually long, and may turn out to have failed
 }
 
 // Result is what the leader knows about a swarm.ResponseWatch.
@@ -51,6 +55,14 @@ type Result struct {
 
 	// CountedFrom is when the roots began to work. Visitors' earlier requests met an application that was starting.
 	CountedFrom time.Time
+}
+
+// Judged returns a service's rollback_on_errors, or its default.
+func Judged(service *swarm.Service, clusterDefault bool) bool {
+	if service.RollbackOnErrors != nil {
+		return *service.RollbackOnErrors
+	}
+	return clusterDefault || service.Canary.Weight > 0
 }
 
 // Forwards reports whether a route sends visitors' requests to replicas.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/observation"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -75,14 +76,14 @@ func (s Snapshot) RouteProblem(owner swarm.ServiceID, route swarm.Route) string 
 	return reason
 }
 
-// expectsErrors reports whether the service has opted out of being judged by its responses.
-func expectsErrors(service swarm.Service) bool {
-	return service.RollbackOnErrors != nil && !*service.RollbackOnErrors
+// expectsErrors reports whether the service or the cluster has opted out of judging responses.
+func (s Snapshot) expectsErrors(service swarm.Service) bool {
+	return !observation.Judged(&service, !s.acceptsErrors)
 }
 
 // failsRequests is like unreachable, for a service that responds with errors.
 func (s Snapshot) failsRequests(r swarm.StackRecord, service swarm.Service) (cause string, final bool) {
-	if len(service.Routes)+len(service.Ports) == 0 || expectsErrors(service) {
+	if len(service.Routes)+len(service.Ports) == 0 || s.expectsErrors(service) {
 		return "", false
 	}
 	f, found := s.failingRequests(swarm.NewServiceID(r.Name, service.Name), "")
@@ -112,7 +113,7 @@ func (s Snapshot) failingRequestProblems() (problems []Problem) {
 			continue
 		}
 		content, _ := s.ContentOf(Target(r))
-		if service, _ := content.Service(id.Name()); expectsErrors(service) && f.Percent == 0 {
+		if service, _ := content.Service(id.Name()); s.expectsErrors(service) && f.Percent == 0 {
 			continue
 		}
 		began := "at " + f.Since.UTC().Format("2006-01-02 15:04:05 MST")
@@ -130,7 +131,7 @@ func failingCommand(f failingRequests) string {
 	if f.Percent == 0 { // no visitor's request is in the access log
 		return "gitswarm logs " + string(f.Service)
 	}
-	return "gitswarm logs --access " + string(f.Service) + " --since 10m --grep ' 5[0-9][0-9] '"
+	return "gitswarm logs --access " + string(f.Service) + " --since 10m --grep ' (499|5[0-9][0-9]) '"
 }
 
 // precedingChange returns, for example, ", 3m after the rollout of 77aa102", or "".

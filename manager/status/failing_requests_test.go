@@ -11,7 +11,7 @@ func TestFailingRequestsAreExplainedAndColorTheirRoute(t *testing.T) {
 	now := time.Date(2026, 6, 1, 12, 30, 0, 0, time.UTC)
 	rendered := swarm.Rendered{Content: "sha256:1", Revision: "main@sha1:77aa10200000"}
 	const began = ". This began at 2026-06-01 12:28:00 UTC, 3m after the rollout of 77aa102"
-	const accessLog = "gitswarm logs --access shop/web --since 10m --grep ' 5[0-9][0-9] '"
+	const accessLog = "gitswarm logs --access shop/web --since 10m --grep ' (499|5[0-9][0-9]) '"
 	for _, c := range []struct {
 		report        swarm.FailingRoute
 		text, command string
@@ -41,6 +41,21 @@ func TestFailingRequestsAreExplainedAndColorTheirRoute(t *testing.T) {
 			if got := s.routeResource("shop/web", swarm.Route{Name: route}, service).Runtime; got != want {
 				t.Errorf("%s: route %s is %s, want %s", c.text, route, got, want)
 			}
+		}
+	}
+}
+
+func TestRollbackOnErrorsDecidesWhetherFailingRequestsHoldAWait(t *testing.T) {
+	failing := swarm.NodeDescription{FailingRoutes: []swarm.FailingRoute{{Service: "shop/web", Percent: 100}}}
+	for _, c := range []struct {
+		cluster bool
+		service *bool
+		want    bool
+	}{{true, nil, true}, {false, nil, false}, {true, new(false), false}, {false, new(true), true}} {
+		s := Snapshot{Nodes: []swarm.Node{{State: swarm.NodeReady, Description: failing}}, acceptsErrors: !c.cluster}
+		service := swarm.Service{Name: "web", Routes: []swarm.Route{{}}, RollbackOnErrors: c.service}
+		if cause, _ := s.failsRequests(swarm.StackRecord{Name: "shop"}, service); cause != "" != c.want {
+			t.Errorf("%+v: got %q", c, cause)
 		}
 	}
 }
