@@ -134,16 +134,7 @@ func (c *cluster) expectReleases(shop, front string) {
 // listedCluster forms a cluster of managers. On the shared one, a listing would remove the stacks of
 // other tests.
 func listedCluster(t *testing.T, nodes int) *cluster {
-	c := &cluster{hosts: &hosts{}, t: t}
-	t.Cleanup(func() {
-		if t.Failed() {
-			c.explain()
-		}
-		must(t, c.close())
-	})
-	var err error
-	c.Cluster, err = shared.NewCluster(nodes)
-	must(t, err)
+	c := ownCluster(t, nodes)
 	must(t, c.startWith(nodes))
 	must(t, c.settle())
 	must(t, c.PushBase(t.Context(), "tools:1"))

@@ -71,6 +71,21 @@ func calm(t *testing.T) *cluster {
 	return c
 }
 
+// ownCluster returns hosts that no other test uses. Their daemons are not started yet.
+func ownCluster(t *testing.T, nodes int) *cluster {
+	c := &cluster{hosts: &hosts{}, t: t}
+	t.Cleanup(func() {
+		if t.Failed() {
+			c.explain()
+		}
+		must(t, c.close())
+	})
+	var err error
+	c.Cluster, err = shared.NewCluster(nodes)
+	must(t, err)
+	return c
+}
+
 // form sets up the hosts and makes them a cluster that follows a repository.
 func (c *cluster) form() (err error) {
 	if c.Cluster, err = shared.NewCluster(5); err != nil {
