@@ -20,11 +20,12 @@ type Handovers struct {
 	SwitchesData bool
 }
 
-// Proven returns the services whose replicas have all passed their monitor period.
+// Proven returns the services whose replicas have all passed their monitor period, and whose routes respond.
 func Proven(view View, now time.Time) map[string]bool {
 	s, proven := newStep(view, now), make(map[string]bool)
+	s.verify()
 	for _, sv := range s.services {
-		proven[sv.name] = sv.want != nil && s.allDone(sv)
+		proven[sv.name] = sv.want != nil && s.allDone(sv) && !s.isUnverified(sv)
 	}
 	return proven
 }
@@ -47,7 +48,7 @@ func (s *situation) awaitsPeer() bool { return s.view.Handovers.Peer != "" }
 // holdForPeer takes the place of cleared while another stack is awaited. It returns why the rollout
 // cannot end, if that stack is the only reason.
 func (s *step) holdForPeer() string {
-	if s.rollout.Handover.Ready = s.settled(); !s.rollout.Handover.Ready {
+	if s.rollout.Handover.Ready = s.settled() && len(s.unverified) == 0; !s.rollout.Handover.Ready {
 		s.cleared() // may have to make room
 		return ""
 	}
@@ -56,6 +57,16 @@ func (s *step) holdForPeer() string {
 		s.leaveRest(sv)
 	}
 	return s.view.Handovers.Why
+}
+
+// isReceiver reports whether a service has yet to take something over from another one of its stack.
+func (s *situation) isReceiver(sv *service) bool {
+	for _, receivers := range s.view.Handovers.Receivers {
+		if slices.Contains(receivers, sv.name) {
+			return true
+		}
+	}
+	return false
 }
 
 // awaitsReceiver reports which service of the stack must be healthy before sv is updated, or "". It does

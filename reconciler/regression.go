@@ -1,6 +1,7 @@
 package reconciler
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -56,10 +57,12 @@ func (s *step) compareResponses(sv *service, before swarm.Responses, now observa
 			evidence = fmt.Sprintf("%s, against %d %s", root, earlier.Status, then)
 		case answerable && wasSlow(measure, root) && (root.Error == "" || changesPort(sv) && !observation.TimedOut(root)):
 			evidence = fmt.Sprintf("%s, against a slow response %s", root, then)
-		case root.Atypical || mixed || sv.back:
+		case root.Atypical || mixed:
 			continue
-		case s.view.Healthy == nil:
+		case s.view.Healthy == nil || answerable && !wasMeasured(measure, root):
 			evidence = root.String() + "; if that is intended, set x-gitswarm.rollback_on_errors: false"
+		case sv.back:
+			continue
 		default: // a rollback would not help, but the stack must not look healthy before a node reports it
 			if age < defaultWarmUp && !s.reportedFailing(sv.name) {
 				found.text = root.String()
@@ -71,15 +74,23 @@ func (s *step) compareResponses(sv *service, before swarm.Responses, now observa
 			return found
 		}
 	}
-	if mixed || !answerable || s.view.Healthy == nil || !suspicious(before.Visitors, now.Visitors) {
+	if mixed || !answerable || s.view.Healthy == nil {
 		return found
 	}
-	if now.Warm.Failed >= 2 && suspicious(before.Visitors, now.Warm) && significantIncrease(before.Visitors, now.Visitors) && age >= found.warmUp {
+	patient := age < found.warmUp+evidenceTimeout
+	if !suspicious(before.Visitors, now.Visitors) {
+		if now.Overdue && patient {
+			found.text = cmp.Or(found.text, "some take unusually long")
+		}
+		return found
+	}
+	outlastsWarmUp := age >= found.warmUp && now.Warm.Failed >= 2 && suspicious(before.Visitors, now.Warm)
+	if outlastsWarmUp && significantIncrease(before.Visitors, now.Visitors) {
 		found.evidence = fmt.Sprintf("%d of %d requests failed, against %d of %d before the change",
 			now.Visitors.Failed, now.Visitors.Requests, before.Visitors.Failed, before.Visitors.Requests)
 	}
-	if found.text == "" && (found.evidence != "" || now.Ongoing && age < found.warmUp+evidenceTimeout) {
-		found.text = "more of them fail than before"
+	if found.evidence != "" || (now.Ongoing || now.Overdue) && patient {
+		found.text = cmp.Or(found.text, "more of them fail than before")
 	}
 	return found
 }
@@ -100,6 +111,11 @@ func wasSlow(roots []swarm.RootResponse, root swarm.RootResponse) bool {
 	return slices.ContainsFunc(roots, func(other swarm.RootResponse) bool {
 		return sameRoot(other, root) && observation.TimedOut(other)
 	})
+}
+
+// wasMeasured is false for a route that is new or comes from another stack, and for a service that was not running.
+func wasMeasured(roots []swarm.RootResponse, root swarm.RootResponse) bool {
+	return slices.ContainsFunc(roots, func(other swarm.RootResponse) bool { return sameRoot(other, root) })
 }
 
 func sameRoot(a, b swarm.RootResponse) bool { return a.Route == b.Route || a.URL == b.URL }

@@ -52,7 +52,14 @@ func changesRoutes(sv *service) bool {
 }
 
 func (s *situation) needsVerification(sv *service) bool {
-	return sv.to != nil && !sv.ends && len(sv.replicas) > 0 && s.judgesResponses(sv.to) && (s.forwards(sv.to) || s.formerWebPortOwner(sv) != nil)
+	if sv.to == nil || sv.ends || len(sv.replicas) == 0 || !s.judgesResponses(sv.to) {
+		return false
+	}
+	if s.forwards(sv.to) {
+		return true
+	}
+	// Under `gitswarm up`, a developer wants to see the error page on a port, as under Compose.
+	return !s.view.Record.Applied.Local() && (slices.ContainsFunc(sv.to.Ports, observation.IsWebPort) || s.formerWebPortOwner(sv) != nil)
 }
 
 func (s *situation) forwards(def *swarm.Service) bool {
@@ -60,10 +67,9 @@ func (s *situation) forwards(def *swarm.Service) bool {
 }
 
 // formerWebPortOwner returns the service whose published port may have served HTTP before the rollout, if sv may do so
-// afterwards. That is sv itself, or a service from which it takes the port. Under `gitswarm up`, there is none: a
-// developer wants to see the error page, as under Compose.
+// afterwards. That is sv itself, or a service from which it takes the port.
 func (s *situation) formerWebPortOwner(sv *service) *service {
-	if s.view.Record.Applied.Local() || len(sv.to.Ports) == 0 {
+	if len(sv.to.Ports) == 0 {
 		return nil
 	}
 	for _, other := range append([]*service{sv}, s.services...) {
@@ -80,9 +86,7 @@ func (s *situation) formerWebPortOwner(sv *service) *service {
 // withMovedPort returns a baseline in which a port that the rollout publishes under another number has that number.
 func withMovedPort(before swarm.Responses, now []swarm.RootResponse) swarm.Responses {
 	missingFrom := func(roots []swarm.RootResponse) func(swarm.RootResponse) bool {
-		return func(root swarm.RootResponse) bool {
-			return !slices.ContainsFunc(roots, func(other swarm.RootResponse) bool { return sameRoot(other, root) })
-		}
+		return func(root swarm.RootResponse) bool { return !wasMeasured(roots, root) }
 	}
 	gone, added := slices.IndexFunc(before.Roots, missingFrom(now)), slices.IndexFunc(now, missingFrom(before.Roots))
 	if gone >= 0 && added >= 0 {
@@ -118,7 +122,7 @@ func (s *step) startVerifications() bool {
 			watch := swarm.ResponseWatch{Service: t.Service.Name(), Key: r.ID, Baseline: true, Task: t.ID}
 			result, ok := s.observed(watch)
 			v.Before, complete = swarm.Responses{Visitors: result.Visitors, Roots: result.Roots}, complete && ok
-			if !slices.Contains(baselines, watch) {
+			if !slices.ContainsFunc(baselines, func(other swarm.ResponseWatch) bool { return other.Task == t.ID }) {
 				baselines = append(baselines, watch)
 			}
 		}
@@ -139,6 +143,9 @@ func (s *step) isRelease() bool {
 func (s *situation) baselineTask(sv *service) *task {
 	if !s.forwards(sv.to) {
 		owner := s.formerWebPortOwner(sv)
+		if owner == nil {
+			return nil
+		}
 		return servingTask(owner, func(t *task) bool { return t.Spec == owner.from.Spec })
 	}
 	takenOver := func(old swarm.Route) bool {
@@ -195,7 +202,7 @@ type deployment struct {
 
 func (s *judgement) deployment() deployment {
 	d, hash := deployment{starting: slices.ContainsFunc(s.preStart, (*task).live)}, fnv.New64()
-	_, _ = fmt.Fprint(hash, s.rollout.ID, s.rollout.Turned.IsZero(), s.rollout.Groups)
+	_, _ = fmt.Fprint(hash, s.rollout.ID, s.rollout.Turned.IsZero(), s.rollout.Groups, s.awaitsPeer())
 	for _, t := range s.tasks {
 		st, sv := t.replica, t.replica.service
 		switch {
@@ -246,16 +253,21 @@ func (s *step) verifyService(sv *service, v *swarm.Verification, d deployment) {
 	current := servingTask(sv, func(t *task) bool { return t.Spec == sv.want.Spec })
 	old := servingTask(sv, func(t *task) bool { return t.Spec != sv.want.Spec })
 	routed := s.forwards(sv.want) // a published port cannot tell versions apart, and may not speak HTTP
-	canJudge := old == nil && !d.starting && !s.wasCompared(sv) || old != nil && routed && !sv.back && s.isRelease()
-	if current == nil || !canJudge || !routed && !hadWorkingRoot(v) {
+	canJudge := (!d.starting || s.isReceiver(sv)) && (v.Overdue || !s.wasCompared(sv))
+	if old != nil {
+		canJudge = routed && !sv.back && s.isRelease()
+	}
+	neverServedHTTP := !routed && len(v.Before.Roots) > 0 && !hadWorkingRoot(v)
+	if current == nil || !canJudge || neverServedHTTP {
 		v.FailingSince = time.Time{}
 		return
 	}
-	watch := swarm.ResponseWatch{Service: sv.name, Key: d.key, Task: current.ID}
+	watch := swarm.ResponseWatch{Service: sv.name, Key: d.key, Task: current.ID, Routes: s.view.Settings.Routes(sv.want.Routes)}
 	if old != nil {
 		watch.OldTask = old.ID
 	}
 	result, ok := s.observed(watch)
+	v.Overdue = v.Overdue || result.Overdue
 	before := v.Before
 	if !routed {
 		before = withMovedPort(before, result.Roots)
@@ -290,6 +302,10 @@ func (s *situation) wasCompared(sv *service) bool {
 	a := s.analysis(sv)
 	return a != nil && s.traffic(a).New.Requests >= comparedRequests && !changesRoutes(sv) &&
 		!slices.ContainsFunc(s.services, func(other *service) bool { return other != sv && affectsResponses(other) })
+}
+
+func (s *situation) isUnverified(sv *service) bool {
+	return slices.ContainsFunc(s.unverified, func(p pendingVerification) bool { return p.service == sv })
 }
 
 // awaitsResponses reports whether the service keeps its old replicas until the new ones respond properly.
@@ -343,10 +359,10 @@ func (s *step) blameEnvironment() {
 func persists(v swarm.Verification) bool { return v.Persists }
 
 // stillFails reports whether the requests that failed the last rollout keep failing. Another attempt could not be
-// judged then.
+// judged then. No node watches a route that another stack still serves, so only a commit or a retry helps there.
 func (s *situation) stillFails() bool {
 	return slices.ContainsFunc(s.rollout.Verifications, func(v swarm.Verification) bool {
-		return (v.Failure != "" || v.Persists) && s.reportedFailing(v.Service)
+		return (v.Failure != "" || v.Persists) && (s.reportedFailing(v.Service) || s.recovering() && s.awaitsPeer())
 	})
 }
 

@@ -18,6 +18,7 @@ type site struct {
 	lastFailure time.Time
 
 	quietAfterFailure bool // no more visitors come
+	overdue           bool // some of their requests wait
 
 	// root and visit return the status of a request. bad is for how long a bad version has served, or negative.
 	root, visit func(bad time.Duration) int
@@ -83,7 +84,7 @@ func (s *site) tick() {
 				r.Warm = r.Warm.Plus(request)
 			}
 		}
-		r.Ongoing = s.now.Sub(s.lastFailure) < observation.OngoingWindow
+		r.Ongoing, r.Overdue = s.now.Sub(s.lastFailure) < observation.OngoingWindow, s.overdue
 		results[w.Service] = r
 	}
 	s.responses = results
@@ -131,6 +132,8 @@ func TestReleaseIsComparedWithTheServiceBeforeIt(t *testing.T) {
 			from: web + "\ndb image=db:1 volume=data", to: web + "\ndb image=db:2 volume=data env=bad",
 			root: fails(500, 3*time.Minute), want: swarm.PhaseHealthy, seconds: 180,
 		},
+		"a new service":        {from: "db", to: "db\n" + web + "env=bad", root: fails(500, forever), seconds: 30, why: "if that is intended"},
+		"a new port":           {from: "web", to: "web publish=80 env=bad", root: fails(500, forever), seconds: 30, why: "if that is intended"},
 		"a published port":     {from: "web publish=80", to: "web publish=80 env=bad", root: fails(500, forever), seconds: 30, why: "before the change"},
 		"a renamed port owner": {from: "web publish=80", to: "app publish=80 env=bad", root: fails(500, forever), seconds: 30, why: "before the change"},
 		"a port without HTTP":  {from: "web publish=80", to: "web publish=80 env=bad", root: always(502), want: swarm.PhaseHealthy, seconds: 5},
@@ -298,5 +301,23 @@ func TestMovedPortIsComparedWithItsFormerNumber(t *testing.T) {
 	}
 	if _, worked := workingRoot(withMovedPort(before, []swarm.RootResponse{before.Roots[0], broken}).Roots, broken); worked {
 		t.Error("an added port is compared with another one")
+	}
+}
+
+func TestOverdueRequestsHoldARolloutUntilTheyFailOrEnd(t *testing.T) {
+	for status, want := range map[int]swarm.Phase{200: swarm.PhaseHealthy, 500: swarm.PhaseRolledBack} {
+		s := newSite()
+		s.visit = fails(0, 0)
+		s.deploy(t, "web port=80", time.Hour)
+		s.overdue = true
+		if r := s.deploy(t, "web port=80 env=bad", 10*time.Second); r.Phase != swarm.PhaseProgressing {
+			t.Fatalf("want it to wait:\n%s", &s.out)
+		}
+		for s.overdue, s.visit = false, fails(status, forever); !s.over(); {
+			s.tick()
+		}
+		if s.record.Rollout.Phase != want {
+			t.Errorf("with status %d, want %s:\n%s", status, want, &s.out)
+		}
 	}
 }

@@ -15,6 +15,7 @@ type Verification struct {
 	FailingSince time.Time `cbor:"4,keyasint,omitzero"`  // zero unless the latest observation had errors
 	Failure      string    `cbor:"5,keyasint,omitempty"` // the evidence, once the errors have outlasted the warm-up
 	Persists     bool      `cbor:"6,keyasint,omitempty"` // the errors have outlasted the rollback too
+	Overdue      bool      `cbor:"7,keyasint,omitempty"` // a request has waited unusually long, which an Analysis does not see
 }
 
 // Responses describes how the routes of a service respond.
@@ -81,4 +82,5 @@ type ResponseWatch struct {
 	Task    TaskID        // the replica whose roots are requested
 	OldTask TaskID        // one of the previous version, while both serve
 	WarmUp  time.Duration // see observation.Report.Warm
+	Routes  []Route       // that the service is meant to have; another service may still serve them
 }

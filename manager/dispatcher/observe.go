@@ -12,13 +12,17 @@ import (
 
 // Observe returns how the routes of a service respond. All nodes that serve routes count their visitors' requests,
 // and one of them requests the roots. At first that is the replica's own node, which no network fault can
-// mislead; each further attempt takes the next one. Without routes, only the replica's node is asked.
+// mislead; each further attempt takes the next one. Without routes, only the replica's node is asked. q.Withheld
+// may include routes that the service has already.
 func (s *streams) Observe(ctx context.Context, q observation.Query, attempt int) (sum observation.Report, _ error) {
 	view := s.store.View()
 	endpoint, _ := view.Endpoint(q.Service)
 	task, _ := view.Task(q.Task)
+	q.Withheld = slices.DeleteFunc(slices.Clone(q.Withheld), func(wanted swarm.Route) bool {
+		return slices.ContainsFunc(endpoint.Routes, func(r swarm.Route) bool { return r.Name == wanted.Name })
+	})
 	asked := func(n swarm.Node) bool { return n.ID == task.Node && len(endpoint.Ports) > 0 }
-	if slices.ContainsFunc(endpoint.Routes, observation.Forwards) {
+	if slices.ContainsFunc(slices.Concat(endpoint.Routes, q.Withheld), observation.Forwards) {
 		asked = func(n swarm.Node) bool {
 			return servesRoutes(view, n) && slices.ContainsFunc(n.Description.HostPorts, swarm.HostPort.Answers)
 		}
@@ -36,7 +40,7 @@ func (s *streams) Observe(ctx context.Context, q observation.Query, attempt int)
 	ask := func(node swarm.NodeID) (*observation.Report, error) {
 		query, timeout := q, 2*q.Timeout+trafficTimeout
 		if node != requester {
-			query.Task, timeout = "", trafficTimeout
+			query.Task, query.Withheld, timeout = "", nil, trafficTimeout
 		}
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
@@ -45,7 +49,7 @@ func (s *streams) Observe(ctx context.Context, q observation.Query, attempt int)
 	for _, r := range queryNodes(nodes, func(swarm.Node) bool { return true }, ask) {
 		if r.err == nil {
 			sum.Visitors, sum.Warm = sum.Visitors.Plus(r.value.Visitors), sum.Warm.Plus(r.value.Warm)
-			sum.Ongoing = sum.Ongoing || r.value.Ongoing
+			sum.Ongoing, sum.Overdue = sum.Ongoing || r.value.Ongoing, sum.Overdue || r.value.Overdue
 		}
 		if r.node != requester {
 			continue

@@ -31,10 +31,11 @@ func (s *Server) respond(x *exchange) *response {
 	if resp == nil && x.inMaintenance() {
 		resp = x.maintenanceResponse()
 	}
+	outcome := s.beginOutcome(x, resp == nil)
 	if resp == nil {
 		resp = x.proxy()
 	}
-	s.sampleOutcome(x, resp)
+	s.endOutcome(x, outcome, resp)
 	resp, custom := s.current.Load().withCustomPage(x, resp)
 	for i := passed - 1; i >= 0; i-- {
 		x.route.middlewares[i].onResponse(x, resp)

@@ -11,35 +11,59 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// sampleOutcome adds a response to its route's sample. It leaves out the proxy's intended responses, such as
+// outcomeSample is a request that belongs to its route's sample.
+type outcomeSample struct {
+	wanted bool
+	wait   *outcomes.Wait
+}
+
+func (x *exchange) hasOutcome() bool {
+	return x.route != nil && x.route.pool != nil && !x.route.toManagers()
+}
+
+func (x *exchange) outcomeRequest() outcomes.Request {
+	return outcomes.Request{Start: x.start, Client: x.client, Method: x.Method, Host: x.hostName, URL: x.Target}
+}
+
+// beginOutcome decides whether a request is sampled. One that is about to be proxied may also fail by hanging, unless
+// the time is the client's, for an upload, or that of a service that wakes up.
+func (s *Server) beginOutcome(x *exchange, proxied bool) outcomeSample {
+	if !x.hasOutcome() || !x.route.metrics.outcomes.Wants(x.client, x.start) {
+		return outcomeSample{}
+	}
+	r, sample := x.route, outcomeSample{wanted: true}
+	if proxied && x.body == nil && len(r.pool.current.Load().all) > 0 {
+		sample.wait = r.metrics.outcomes.Await(x.outcomeRequest(), func() { s.failed.add(r.Service) })
+	}
+	return sample
+}
+
+// endOutcome adds a response to its route's sample. It leaves out the proxy's intended responses, such as
 // redirects and maintenance pages, and services without replicas, whose outage is known anyway.
-func (s *Server) sampleOutcome(x *exchange, resp *response) {
-	r, proxied := x.route, x.replica != nil
-	if r == nil || r.pool == nil || r.toManagers() {
+func (s *Server) endOutcome(x *exchange, sample outcomeSample, resp *response) {
+	abandoned := resp.Status == statusClientClosedRequest
+	if !sample.wanted && !abandoned || !x.hasOutcome() {
 		return
 	}
-	if resp.Status == statusClientClosedRequest {
-		if r.metrics.outcomes.Abandon(x.start, time.Now()) {
-			s.failed.add(r.Service)
+	r, failed := x.route, false
+	switch {
+	case abandoned:
+		failed = r.metrics.outcomes.Abandon(x.start, sample.wait)
+	case x.replica != nil || sample.wait != nil || resp.Status >= 500 && x.expectsReplica():
+		request := x.outcomeRequest()
+		request.Status, request.Took, request.Unreachable = resp.Status, time.Since(x.start), !x.connected
+		if isGRPCServerFault(resp.Fields.Get("Grpc-Status")) {
+			request.Status = http.StatusInternalServerError
 		}
-		return
+		failed = r.metrics.outcomes.Add(request, sample.wait)
 	}
-	if !proxied && (resp.Status < 500 || r.closedReason != "" || x.inMaintenance() || len(r.pool.current.Load().all) == 0) {
-		return
-	}
-	if !r.metrics.outcomes.Wants(x.client, x.start) {
-		return
-	}
-	request := outcomes.Request{
-		Start: x.start, Client: x.client, Method: x.Method, Host: x.hostName, URL: x.Target,
-		Status: resp.Status, Unreachable: !x.connected,
-	}
-	if isGRPCServerFault(resp.Fields.Get("Grpc-Status")) {
-		request.Status = http.StatusInternalServerError
-	}
-	if r.metrics.outcomes.Add(request) {
+	if failed {
 		s.failed.add(r.Service)
 	}
+}
+
+func (x *exchange) expectsReplica() bool {
+	return x.route.closedReason == "" && !x.inMaintenance() && len(x.route.pool.current.Load().all) > 0
 }
 
 // serviceSet collects services until they are fetched.

@@ -72,7 +72,7 @@ func TestRequestAbandonedAfterALongWaitMakesItsServiceSuspect(t *testing.T) {
 		h.addRoute("shop.test", func(*swarm.Route) {}, startUpstream(t, func(http.ResponseWriter, *http.Request) {}))
 		h.apply()
 		for _, r := range h.current.Load().routes {
-			h.sampleOutcome(&exchange{route: r, start: time.Now().Add(-waited)}, textResponse(statusClientClosedRequest, ""))
+			h.endOutcome(&exchange{route: r, start: time.Now().Add(-waited)}, outcomeSample{}, textResponse(statusClientClosedRequest, ""))
 		}
 		if got := len(h.failed.drain()); got != want {
 			t.Errorf("after %s: %d suspect services, want %d", waited, got, want)

@@ -7,9 +7,19 @@ import (
 	"testing"
 )
 
+// servingCluster returns a manager and a worker of the test's own. On the shared hosts, its volumes would keep a
+// later test's node from leaving.
+func servingCluster(t *testing.T) *cluster {
+	onHosts.take(t)
+	c := ownCluster(t, 2)
+	must(t, c.startWith(1))
+	c.until("both nodes are ready", c.allReady)
+	return c
+}
+
 // The service has one replica, a volume and no health check, as most published Compose files do.
 func TestBrokenSiteWithoutVisitorsIsRolledBack(t *testing.T) {
-	c := calm(t)
+	c := servingCluster(t)
 	deploy := func(exit int, version string, failEvery, port int) string {
 		t.Helper()
 		must(t, c.repo.Write(map[string]string{"shop/compose.yaml": fmt.Sprintf(`services:
@@ -29,4 +39,34 @@ volumes: {data: {}}
 	expect(t, "a wrong port", deploy(2, "good", 0, 8081), "port 8081 refuses connections")
 	expect(t, "a broken release", deploy(2, "bad", 1, 8080), "returns 500, against 200 before the change")
 	c.until("every node serves the good release", func() bool { return c.responsesFrom("good", 20) == 20 })
+}
+
+func TestDomainStaysWithItsStackWhileTheNextOneReturnsErrors(t *testing.T) {
+	c := servingCluster(t)
+	site := func(version string, failEvery int, route string) string {
+		return fmt.Sprintf(`services:
+  web:
+    image: %s/app:v1
+    environment: {APP_VERSION: %s, APP_FAIL_EVERY: "%d"}
+    deploy: {update_config: {monitor: 0s}, rollback_config: {monitor: 0s}}
+    x-gitswarm: {progress_deadline: 20s%s}
+`, c.Registry, version, failEvery, route)
+	}
+	const route = ", http: " + catchAllRoute
+	push := func(exit int, shop, next string) string {
+		t.Helper()
+		must(t, c.repo.Write(map[string]string{"shop/compose.yaml": shop, "next/compose.yaml": next}))
+		commit, err := c.repo.Push("move the domain")
+		must(t, err)
+		return c.on(c.leader(), exit, "status", "next", "--wait", "--revision", commit, "--timeout", "3m")
+	}
+	push(0, site("old", 0, route), site("unused", 0, ""))
+	c.until("the old site serves", func() bool { return c.responsesFrom("old", 20) == 20 })
+
+	expect(t, "a broken receiver", push(2, site("old", 0, ""), site("bad", 1, route)), "returns 500")
+	if n := c.responsesFrom("old", 20); n != 20 {
+		t.Errorf("the old site served %d of 20 requests", n)
+	}
+	push(0, site("old", 0, ""), site("new", 0, route))
+	c.until("the new site serves", func() bool { return c.responsesFrom("new", 20) == 20 })
 }

@@ -144,7 +144,7 @@ func (o *Observer) ask(
 		o.mu.Unlock()
 		window, patience := time.Since(countFrom), silenceTimeout
 		q := observation.Query{
-			Service: swarm.NewServiceID(stack, want.Service), Task: want.Task, OldTask: want.OldTask,
+			Service: swarm.NewServiceID(stack, want.Service), Task: want.Task, OldTask: want.OldTask, Withheld: want.Routes,
 			Window: window, WarmWindow: min(window, time.Since(began)-want.WarmUp), Timeout: timeout, Baseline: want.Baseline,
 		}
 		if want.Baseline {
@@ -162,7 +162,7 @@ func nextInterval(report observation.Report, age time.Duration) time.Duration {
 	switch {
 	case slices.ContainsFunc(report.Roots, swarm.RootResponse.Unavailable):
 		return min(max(age/4, minInterval), failingInterval)
-	case report.Ongoing || slices.ContainsFunc(report.Roots, swarm.RootResponse.Failed):
+	case report.Ongoing || report.Overdue || slices.ContainsFunc(report.Roots, swarm.RootResponse.Failed):
 		return failingInterval
 	}
 	return min(max(age/10, failingInterval), maxInterval)

@@ -23,9 +23,6 @@ const (
 	// minClients must fail on URLs that have never worked before those failures count.
 	minClients = 3
 
-	// suspiciousWait is how long a client must have waited in vain for that to say anything about the service.
-	suspiciousWait = 5 * time.Second
-
 	// A change in the error rate needs this many samples after it, and this log-likelihood ratio.
 	minAfterChange = 4
 	changeEvidence = 9
@@ -38,8 +35,19 @@ type Request struct {
 	Start             time.Time
 	Client            netip.Addr
 	Method, Host, URL string
-	Status            int
-	Unreachable       bool // no replica could be asked, so the URL is not to blame
+
+	Status      int
+	Took        time.Duration // until the response began
+	Unreachable bool          // no replica could be asked, so the URL is not to blame
+}
+
+func (r Request) sample() sample {
+	response := swarm.RootResponse{Status: r.Status}
+	return sample{
+		start: r.Start.UnixNano(), client: hashClient(r.Client),
+		url:    uint32(maphash.Comparable(seed, [...]string{r.Method, r.Host, r.URL})),
+		failed: response.Failed(), unavailable: response.Unavailable(),
+	}
 }
 
 type sample struct {
@@ -58,10 +66,12 @@ type Recorder struct {
 	samples []sample // a ring
 	next    int
 
+	waits     map[*Wait]bool
 	abandoned time.Time // see Summary.LastAbandoned
 
-	// The URLs that have worked, in two generations. Those in use move on to the newer one.
-	worked, workedEarlier map[uint32]bool
+	// The URLs that have worked, with the longest time that they took, in two generations. Those in use move on
+	// to the newer one.
+	worked, workedEarlier map[uint32]time.Duration
 }
 
 // Wants reports whether to Add a request. It does not depend on the outcome, so the sample is unbiased.
@@ -88,41 +98,46 @@ func hashClient(client netip.Addr) uint32 {
 	return uint32(maphash.Comparable(seed, address))
 }
 
-// Add records a request, and reports whether it has failed.
-func (r *Recorder) Add(request Request) bool {
-	response := swarm.RootResponse{Status: request.Status}
-	s := sample{
-		start: request.Start.UnixNano(), client: hashClient(request.Client),
-		url:    uint32(maphash.Comparable(seed, [...]string{request.Method, request.Host, request.URL})),
-		failed: response.Failed(), unavailable: response.Unavailable(),
-	}
+// Add records a request, and reports whether it has failed. w is the result of Await, or nil.
+func (r *Recorder) Add(request Request, w *Wait) bool {
+	s := request.sample()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if request.Status < 400 || r.workedEarlier[s.url] {
-		if r.worked == nil || len(r.worked) >= maxURLs {
-			r.worked, r.workedEarlier = map[uint32]bool{}, r.worked
-		}
-		r.worked[s.url] = true
+	longest, known := r.longest(s.url)
+	if request.Status < 400 {
+		longest, known = max(longest, request.Took), true
 	}
-	s.shouldWork = request.Unreachable || r.worked[s.url] || r.worked == nil && request.URL == "/"
+	if known {
+		if r.worked == nil || len(r.worked) >= maxURLs {
+			r.worked, r.workedEarlier = map[uint32]time.Duration{}, r.worked
+		}
+		r.worked[s.url] = longest
+	}
+	s.shouldWork = request.Unreachable || known || r.worked == nil && request.URL == "/"
+	if w == nil || r.endWait(w) {
+		r.push(s)
+	} else if at := slices.Index(r.samples, w.failure); at >= 0 { // it has got a response after all
+		r.samples[at] = s
+	}
+	return s.failed
+}
+
+// longest returns the longest time that a URL took to work, and whether it has. The caller holds mu.
+func (r *Recorder) longest(url uint32) (time.Duration, bool) {
+	if took, known := r.worked[url]; known {
+		return took, true
+	}
+	took, known := r.workedEarlier[url]
+	return took, known
+}
+
+// push adds a sample to the ring. The caller holds mu.
+func (r *Recorder) push(s sample) {
 	if len(r.samples) < maxSamples {
 		r.samples = append(r.samples, s)
 	} else {
 		r.samples[r.next], r.next = s, (r.next+1)%maxSamples
 	}
-	return s.failed
-}
-
-// Abandon records that a client has given up waiting for a response, and reports whether it had waited long.
-// That is no failure, because the request may be a long poll, but it is all that a service that hangs produces.
-func (r *Recorder) Abandon(start, now time.Time) bool {
-	if now.Sub(start) < suspiciousWait {
-		return false
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.abandoned = now
-	return true
 }
 
 // Summary describes the requests to a route since its error rate last changed.
@@ -137,14 +152,15 @@ type Summary struct {
 	LastFailure  time.Time `cbor:"5,keyasint,omitzero"`
 	HasWorked    bool      `cbor:"6,keyasint,omitempty"` // any request, at any time
 
-	LastAbandoned time.Time `cbor:"7,keyasint,omitzero"` // when a client last gave up after a long wait
+	LastAbandoned time.Time `cbor:"7,keyasint,omitzero"`  // when a client last gave up after a long wait
+	Overdue       bool      `cbor:"8,keyasint,omitempty"` // a request is waiting unusually long for its URL
 }
 
 // Summarize counts the requests that began after since.
 func (r *Recorder) Summarize(since time.Time) Summary {
 	r.mu.Lock()
 	samples := slices.Concat(r.samples[r.next:], r.samples[:r.next])
-	summary := Summary{HasWorked: r.worked != nil, LastAbandoned: r.abandoned}
+	summary := Summary{HasWorked: r.worked != nil, LastAbandoned: r.abandoned, Overdue: r.hasOverdue(since)}
 	r.mu.Unlock()
 
 	samples = slices.DeleteFunc(samples, func(s sample) bool { return s.start < since.UnixNano() })

@@ -37,7 +37,7 @@ func TestOnlyFailuresOfTheServiceCount(t *testing.T) {
 			for i := range 20 {
 				for _, v := range phase {
 					url := strings.ReplaceAll(v.url, "#", strconv.Itoa(i))
-					r.Add(Request{Start: start, Client: netip.AddrFrom4([4]byte{192, 0, 2, v.client}), URL: url, Status: v.status})
+					r.Add(Request{Start: start, Client: netip.AddrFrom4([4]byte{192, 0, 2, v.client}), URL: url, Status: v.status}, nil)
 				}
 			}
 		}

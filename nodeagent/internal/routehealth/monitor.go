@@ -76,12 +76,6 @@ func (m *Monitor) SetServices(services []swarm.AssignedService) {
 		if old != nil && (!slices.EqualFunc(old.Backends, s.Backends, sameTask) || !reflect.DeepEqual(old.Routes, s.Routes)) {
 			m.countFrom[s.ID.Stack()] = now
 		}
-		if old != nil && len(old.Routes) == 0 && len(s.Backends) > 0 { // a domain that it takes over may never have been tried
-			for _, route := range s.Routes {
-				m.watch(routeID{s.ID, route.Name})
-				m.wakeUp()
-			}
-		}
 	}
 	m.services = services
 	maps.DeleteFunc(m.rootWorked, func(id routeID, _ bool) bool { return m.service(id.service) == nil })

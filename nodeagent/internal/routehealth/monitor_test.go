@@ -36,9 +36,7 @@ func (n *node) Outcomes(_ swarm.ServiceID, window time.Duration) ([]outcomes.Sum
 func (n *node) RequestRoot(_ context.Context, route swarm.Route, _ string, _ swarm.RoutePort) (swarm.RootResponse, bool) {
 	n.requests.Add(1)
 	root := swarm.RootResponse{Route: route.Name, Status: int(n.root.Load())}
-	if root.Status == 504 {
-		root.Error = "no response in time"
-	}
+	root.Error = map[int]string{502: "refused", 504: "no response in time"}[root.Status]
 	return root, true
 }
 
@@ -49,7 +47,7 @@ func (n *node) deploy(task swarm.TaskID) {
 // visit sends one request a second.
 func (n *node) visit(seconds int, url string, status int) {
 	for range seconds {
-		if n.recorder.Add(outcomes.Request{Start: time.Now(), URL: url, Status: status}) {
+		if n.recorder.Add(outcomes.Request{Start: time.Now(), URL: url, Status: status}, nil) {
 			n.failed <- []swarm.ServiceID{"shop/web"}
 		}
 		time.Sleep(time.Second)
@@ -107,7 +105,7 @@ func TestAbandonedRequestsAreAnOutageOnlyIfTheRootHangsToo(t *testing.T) {
 			n.visit(100, "/cart", 200)
 			n.root.Store(root)
 			for range 30 {
-				if n.recorder.Abandon(time.Now().Add(-15*time.Second), time.Now()) {
+				if n.recorder.Abandon(time.Now().Add(-15*time.Second), nil) {
 					n.failed <- []swarm.ServiceID{"shop/web"}
 				}
 				time.Sleep(time.Second)
@@ -117,12 +115,16 @@ func TestAbandonedRequestsAreAnOutageOnlyIfTheRootHangsToo(t *testing.T) {
 	}
 }
 
-func TestBrokenServiceThatTakesOverADomainIsReportedWithoutVisitors(t *testing.T) {
+func TestWithheldRouteIsRequestedButRaisesNoCondition(t *testing.T) {
 	withNode(t, func(t *testing.T, n *node) {
 		n.root.Store(500)
-		n.SetServices([]swarm.AssignedService{{ID: "shop/web"}})
-		n.deploy("a")
-		n.expect(t, 30*time.Second, true)
+		reserved := []swarm.Route{{Name: "port only", Port: 80}}
+		n.SetServices([]swarm.AssignedService{{ID: "shop/web", Routes: reserved, Backends: []swarm.Backend{{Task: "a", Entrance: "10.0.0.2"}}}})
+		q := &observation.Query{Service: "shop/web", Task: "a", Routes: wire.RoutesDigest(reserved), Withheld: routes, Timeout: time.Second}
+		if report, err := n.Observe(t.Context(), q); err != nil || len(report.Roots) != 1 || report.Roots[0].Status != 500 {
+			t.Fatalf("got %+v, %v", report, err)
+		}
+		n.expect(t, time.Minute, false)
 	})
 }
 
@@ -191,8 +193,11 @@ func TestPublishedPortIsJudgedOnceItHasServedHTTP(t *testing.T) {
 			t.Error("a wrong target was not requested after a slow response")
 		}
 		n.expect(t, time.Minute, false)
+		if roots := observe(80, 500); roots[0].Atypical {
+			t.Error("an error page was excused because the port has never worked")
+		}
 		observe(80, 200)
-		if roots := observe(81, 502); len(roots) != 1 || roots[0].String() != "port 8080 returns 502" {
+		if roots := observe(81, 502); len(roots) != 1 || roots[0].String() != "port 8080 returns 502 (refused)" {
 			t.Errorf("with a wrong target: %v", roots)
 		}
 		n.expect(t, time.Minute, true)

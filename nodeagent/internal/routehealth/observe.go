@@ -34,8 +34,8 @@ func (m *Monitor) Observe(ctx context.Context, q *observation.Query) (*observati
 		window = min(window, time.Since(m.countFrom[q.Service.Stack()]))
 		m.mu.Unlock()
 	}
-	report.Visitors, report.Ongoing = m.count(q.Service, window)
-	report.Warm, _ = m.count(q.Service, q.WarmWindow)
+	*report = m.count(q.Service, window)
+	report.Warm = m.count(q.Service, q.WarmWindow).Visitors
 	if q.Task == "" {
 		return report, nil
 	}
@@ -44,7 +44,7 @@ func (m *Monitor) Observe(ctx context.Context, q *observation.Query) (*observati
 		return nil, err
 	}
 	m.mu.Lock()
-	routes := m.observedRoutes(service)
+	routes := m.observedRoutes(service, q.Withheld...)
 	m.observing[q.Service]++
 	m.mu.Unlock()
 	defer m.endObservation(q.Service)
@@ -69,16 +69,16 @@ func (m *Monitor) endObservation(service swarm.ServiceID) {
 	}
 }
 
-func (m *Monitor) count(service swarm.ServiceID, window time.Duration) (sum swarm.ResponseCounts, ongoing bool) {
+func (m *Monitor) count(service swarm.ServiceID, window time.Duration) (sum observation.Report) {
 	if window <= 0 {
-		return sum, false
+		return sum
 	}
 	summaries, _ := m.proxy.Outcomes(service, window) // a proxy that restarts has lost its samples
 	for _, summary := range summaries {
-		sum = sum.Plus(summary.Counts)
-		ongoing = ongoing || time.Since(summary.LastFailure) < observation.OngoingWindow
+		sum.Visitors, sum.Overdue = sum.Visitors.Plus(summary.Counts), sum.Overdue || summary.Overdue
+		sum.Ongoing = sum.Ongoing || time.Since(summary.LastFailure) < observation.OngoingWindow
 	}
-	return sum, ongoing
+	return sum
 }
 
 // awaitService returns the service once the node knows what the leader asks about.
@@ -148,7 +148,7 @@ func (m *Monitor) requestRoot(ctx context.Context, service *swarm.AssignedServic
 		}
 	}
 	if isPort {
-		root.URL, root.Atypical = route.Name, true
+		root.URL, root.Atypical = route.Name, root.Error != ""
 	}
 	return root
 }

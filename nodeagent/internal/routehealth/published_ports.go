@@ -10,14 +10,15 @@ import (
 )
 
 // Most Compose files publish a port instead of declaring a route. Such a port is observed as a route whose
-// visitors are not counted. Nobody has said that it speaks HTTP, so its root is atypical until it has worked.
+// visitors are not counted. Nobody has said that it speaks HTTP, so only an HTTP response can show that it is broken,
+// until it has worked.
 
 func portRouteName(port swarm.Port) string { return "port " + strconv.Itoa(int(port.Published)) }
 
 // observedRoutes returns the service's routes that forward requests, or else one for each web port. A port that
 // has been requested remains one, so that a wrong target is noticed. The caller holds mu.
-func (m *Monitor) observedRoutes(service *swarm.AssignedService) []swarm.Route {
-	routes := slices.DeleteFunc(slices.Clone(service.Routes), func(r swarm.Route) bool { return !observation.Forwards(r) })
+func (m *Monitor) observedRoutes(service *swarm.AssignedService, withheld ...swarm.Route) []swarm.Route {
+	routes := slices.DeleteFunc(slices.Concat(withheld, service.Routes), func(r swarm.Route) bool { return !observation.Forwards(r) })
 	if len(routes) > 0 {
 		return routes
 	}
