@@ -164,7 +164,7 @@ func New(config Config) *Agent {
 		leaseWanted: make(chan struct{}, 1),
 		stopping:    make(chan struct{}, 1),
 	}
-	a.routeHealth = routehealth.New(extend[routehealth.Proxy](config.Router, nil), a.Redescribe)
+	a.routeHealth = routehealth.New(extend[routehealth.Proxy](config.Router, nil), filepath.Join(config.Dir, "failing_routes.json"), a.Redescribe)
 	return a
 }
 

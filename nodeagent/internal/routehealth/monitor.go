@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/observation"
+	"github.com/gitswarm/gitswarm/internal/util/fsutil/atomicfile"
 	"github.com/gitswarm/gitswarm/nodeagent/internal/outcomes"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -35,11 +36,12 @@ type Proxy interface {
 // Monitor watches the services whose requests have failed.
 type Monitor struct {
 	proxy   Proxy
+	file    string // keeps the result of Failing while the daemon restarts
 	changed func() // called when the result of Failing changes
 	wake    chan struct{}
 
 	mu         sync.Mutex
-	services   []swarm.AssignedService // sorted
+	services   []swarm.AssignedService // sorted; nil until SetServices
 	applied    chan struct{}           // closed when services is replaced
 	countFrom  map[swarm.StackName]time.Time
 	watches    map[routeID]*watch
@@ -54,12 +56,20 @@ type routeID struct {
 }
 
 // New returns a Monitor without services. With a nil proxy, it observes nothing.
-func New(proxy Proxy, changed func()) *Monitor {
-	return &Monitor{
-		proxy: proxy, changed: changed, wake: make(chan struct{}, 1), applied: make(chan struct{}),
+func New(proxy Proxy, file string, changed func()) *Monitor {
+	m := &Monitor{
+		proxy: proxy, file: file, changed: changed, wake: make(chan struct{}, 1), applied: make(chan struct{}),
 		countFrom: map[swarm.StackName]time.Time{}, watches: map[routeID]*watch{}, rootWorked: map[routeID]bool{},
 		observing: map[swarm.ServiceID]int{},
 	}
+	if proxy != nil {
+		_, _ = atomicfile.ReadJSON(file, &m.failing) // otherwise, the next failed request brings them back
+	}
+	for _, f := range m.failing {
+		id := routeID{f.Service, f.Route}
+		m.watches[id], m.rootWorked[id] = &watch{since: f.Since, reported: true, percent: f.Percent, root: f.Root}, f.Root.Failed()
+	}
+	return m
 }
 
 // SetServices records what the proxy has applied. Requests from before a stack got new replicas or routes no
@@ -77,7 +87,12 @@ func (m *Monitor) SetServices(services []swarm.AssignedService) {
 			m.countFrom[s.ID.Stack()] = now
 		}
 	}
-	m.services = services
+	if m.services = services; services == nil {
+		m.services = []swarm.AssignedService{}
+	}
+	if len(m.watches) > 0 {
+		m.wakeUp()
+	}
 	maps.DeleteFunc(m.rootWorked, func(id routeID, _ bool) bool { return m.service(id.service) == nil })
 	close(m.applied)
 	m.applied = make(chan struct{})
@@ -152,19 +167,27 @@ func (m *Monitor) wakeUp() {
 	}
 }
 
-// checkAll updates the result of Failing, and reports whether any route is still watched.
-func (m *Monitor) checkAll(ctx context.Context, requests *sync.WaitGroup) bool {
+// checkAll updates the result of Failing, and reports whether any route must be checked again.
+func (m *Monitor) checkAll(ctx context.Context, requests *sync.WaitGroup) (active bool) {
 	summaries := m.summarize()
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if m.services == nil {
+		return false
+	}
 	var failing []swarm.FailingRoute
 	now := time.Now()
 	for id, w := range m.watches {
 		service, route, open := m.openRoute(id)
+		if open && len(service.Backends) == 0 { // that has a condition of its own, but the next replica may fail too
+			m.watches[id] = new(watch)
+			continue
+		}
 		if !open || !w.update(summaries[id], now) {
 			delete(m.watches, id)
 			continue
 		}
+		active = true
 		if m.observing[id.service] == 0 && w.wantsRoot(m.countFrom[id.service.Stack()], now) {
 			w.requesting = true
 			timeout := rootTimeout
@@ -182,9 +205,10 @@ func (m *Monitor) checkAll(ctx context.Context, requests *sync.WaitGroup) bool {
 	})
 	if failing = failing[:min(len(failing), maxReported)]; !slices.Equal(failing, m.failing) {
 		m.failing = failing
+		_ = atomicfile.WriteJSON(m.file, failing, atomicfile.Options{NoSync: true}) // see New
 		m.changed()
 	}
-	return len(m.watches) > 0
+	return active
 }
 
 // summarize asks the proxy about the watched routes.
@@ -205,9 +229,9 @@ func (m *Monitor) summarize() map[routeID]outcomes.Summary {
 	return all
 }
 
-// openRoute returns a route if it forwards requests to a replica. Anything else has a condition of its own.
+// openRoute returns a route if it forwards requests to replicas.
 func (m *Monitor) openRoute(id routeID) (*swarm.AssignedService, swarm.Route, bool) {
-	if s := m.service(id.service); s != nil && len(s.Backends) > 0 {
+	if s := m.service(id.service); s != nil {
 		for _, route := range m.observedRoutes(s) {
 			if route.Name == id.name {
 				return s, route, true

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"path/filepath"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -67,7 +68,7 @@ func withNode(t *testing.T, test func(*testing.T, *node)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		n := &node{failed: make(chan []swarm.ServiceID)}
-		n.Monitor = New(n, func() { n.reported.Add(1) })
+		n.Monitor = New(n, filepath.Join(t.TempDir(), "failing"), func() { n.reported.Add(1) })
 		n.root.Store(200)
 		n.deploy("a")
 		go func() { _ = n.Run(t.Context()) }()
@@ -219,5 +220,28 @@ func TestOccasionalErrorsCauseNoReport(t *testing.T) {
 		if n.reported.Load() != 0 || n.requests.Load() > 5 {
 			t.Errorf("%d reports and %d requests for 400 errors, want none and hardly any", n.reported.Load(), n.requests.Load())
 		}
+	})
+}
+
+func TestBrokenQuietSiteIsStillReportedAfterRestarts(t *testing.T) {
+	withNode(t, func(t *testing.T, before *node) {
+		before.root.Store(500)
+		before.visit(1, "/", 500)
+		before.expect(t, 20*time.Second, true)
+
+		n := &node{failed: make(chan []swarm.ServiceID)}
+		n.Monitor = New(n, before.file, func() {})
+		n.root.Store(500)
+		go func() { _ = n.Run(t.Context()) }()
+		n.expect(t, time.Minute, true)
+		n.deploy("a")
+		n.expect(t, 3*time.Second, true)
+
+		n.SetServices([]swarm.AssignedService{{ID: "shop/web", Routes: routes}})
+		n.expect(t, time.Minute, false)
+		n.deploy("b")
+		n.expect(t, 20*time.Second, true)
+		n.root.Store(200)
+		n.expect(t, 15*time.Second, false)
 	})
 }
