@@ -1,6 +1,7 @@
 package network
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -13,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/gitswarm/gitswarm/nodeagent/network/doctor"
 	"github.com/gitswarm/gitswarm/nodeagent/network/namespace"
@@ -257,6 +260,63 @@ func (l *lab) wantLargeDatagram(address string) {
 	// IPv6 routers do not fragment, so the first datagram only teaches the client the path's MTU.
 	if answered < 3 && (answered < 2 || netip.MustParseAddrPort(address).Addr().Is4()) {
 		l.t.Errorf("%s answered %d of 3 large datagrams", address, answered)
+	}
+}
+
+// A datagram of these sizes fits the outside link, but not a container's.
+func TestFirstDatagramKeepsItsDontFragmentFlag(t *testing.T) {
+	bySockets(t)
+	m := newCluster(t, 4)
+	m.openShop(false)
+	for _, ingress := range []int{0, 3} { // the last has no containers
+		wantFirstDatagrams(t, m, ingress)
+	}
+}
+
+func wantFirstDatagrams(t *testing.T, m *cluster, ingress int) {
+	host, f := m.hosts[ingress], oracleCloud("nft")
+	send := func(size, discovery int) error {
+		c, err := m.dial("outside", "udp", at(hostAt(ingress), "8080"))
+		check(t, err)
+		defer c.Close()
+		raw, err := c.(*net.UDPConn).SyscallConn()
+		check(t, err)
+		check(t, raw.Control(func(socket uintptr) {
+			err = syscall.SetsockoptInt(int(socket), syscall.IPPROTO_IP, syscall.IP_MTU_DISCOVER, discovery)
+		}))
+		check(t, err)
+		_ = c.SetDeadline(time.Now().Add(10 * time.Second))
+		_, err = c.Write(make([]byte, size))
+		check(t, err)
+		_, err = c.Read(make([]byte, 256))
+		return err
+	}
+	for _, gated := range []bool{false, true} {
+		if gated {
+			host.install(f)
+			host.administer(f.allowNodes + "; iptables-nft -I INPUT -p udp --dport 8080 -j ACCEPT")
+			host.followFirewall()
+		}
+		for _, c := range []struct {
+			name      string
+			discovery int
+			want      error
+		}{
+			{"without DF", unix.IP_PMTUDISC_OMIT, nil}, // this and the next ignore a known path MTU
+			{"with DF", unix.IP_PMTUDISC_PROBE, syscall.EMSGSIZE},
+			{"fragmented to the path MTU", unix.IP_PMTUDISC_WANT, nil},
+		} {
+			for _, size := range []int{1450, 1472} {
+				for range 3 { // once to each replica
+					if err := send(size, c.discovery); !errors.Is(err, c.want) {
+						t.Fatalf("host %d, gated %v, %d bytes %s: got error %v, want %v", ingress, gated, size, c.name, err, c.want)
+					}
+				}
+			}
+		}
+	}
+	if found, err := host.network.Check(t.Context()); err != nil || len(found) > 0 {
+		t.Errorf("the kernel differs: %s (%v)", strings.Join(found, "\n"), err)
 	}
 }
 

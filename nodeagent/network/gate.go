@@ -33,6 +33,10 @@ const (
 	gatePriority = 1 << 30 // after every firewall, and before conntrack confirms the connection
 	gateMTU      = 65535   // a datagram has been reassembled
 
+	// mayFragmentMark asks the eBPF program on the gate to clear the Don't Fragment flag, which the kernel
+	// sets on every copy. No other mark equals it, because names.mark is never 0.
+	mayFragmentMark = coveredMark
+
 	// The firewalld table filters at priority 10.
 	beforeFirewalld = 9
 )
@@ -57,8 +61,8 @@ func gateSets(f family) map[string]set {
 	}
 }
 
-// lay adds the gate to a host whose ports are published already.
-func (g gate) lay(n names, host *space) {
+// lay adds the gate to a host whose ports are published already. The program is underlay.program.
+func (g gate) lay(n names, host *space, program int) {
 	if !g.on {
 		return
 	}
@@ -77,6 +81,12 @@ func (g gate) lay(n names, host *space) {
 		g.addRules(n, host.tableOf(f), f)
 		// The local table comes before the routing rules of any VPN.
 		host.Routes[route{unix.RT_TABLE_LOCAL, netip.PrefixFrom(f.gateHop(), f.gateHop().BitLen())}] = hop{Link: out}
+	}
+	if program != 0 { // recent kernels do not let nftables change the flag
+		arrival := host.Links[in]
+		arrival.Echo = program
+		host.Links[in] = arrival
+		host.Table.prepend("reinject", newRule(mayFragment(), setMark(mayFragmentMark)))
 	}
 	if host.Forward6 {
 		host.Routes[route{n.routeTable(), ip6.everywhere()}] = hop{Link: in}
@@ -113,9 +123,10 @@ func (g gate) addRules(n names, t *table, f family) {
 	t.Chains["accepted"] = chain{Rules: []rule{
 		newRule(own, accept()),
 		newRule(named(iifname(), "lo"), accept()),
-		newRule(in("gated", l4proto(), dport()), duplicate(f.gateHop()), drop()),
-		newRule(in("gated_at", f.daddr(), l4proto(), dport()), duplicate(f.gateHop()), drop()),
+		newRule(in("gated", l4proto(), dport()), jump("reinject")),
+		newRule(in("gated_at", f.daddr(), l4proto(), dport()), jump("reinject")),
 	}}
+	t.Chains["reinject"] = chain{Rules: []rule{newRule(duplicate(f.gateHop()), drop())}}
 
 	if f.name == ip6.name {
 		_, arrival := n.gateLinks()
@@ -141,6 +152,11 @@ func firstPacket() clause {
 	c := tracked("ct status ! confirmed,dnat", expr.CtKeySTATUS, 1<<3|1<<5)
 	c.in[len(c.in)-1] = &expr.Cmp{Op: expr.CmpOpEq, Register: register, Data: make([]byte, 4)}
 	return c
+}
+
+// mayFragment matches a reassembled IPv4 packet without the Don't Fragment flag (RFC 791 section 3.1).
+func mayFragment() clause {
+	return is(header("ip frag-off", expr.PayloadBaseNetworkHeader, 6, 2), "0", []byte{0, 0})
 }
 
 // duplicate sends a copy of the packet to a next hop.
@@ -195,7 +211,7 @@ func (c addGateLink) String() string {
 
 func (c addGateLink) on(w kernelState, space string) {
 	made := c.link
-	made.Addresses, made.IPv6 = nil, false
+	made.Addresses, made.Echo, made.IPv6 = nil, 0, false
 	w.space(space).Links[c.name] = made
 }
 

@@ -46,7 +46,8 @@ func (n *Network) openSockets() error {
 // ID of the eBPF program that replies to pings for virtual IPs on the bridges. The ID is 0 if
 // nftables does the load balancing.
 func (n *Network) balance(cfg Config) (program int, err error) {
-	if n.sockets == nil || n.byTables != nil || len(cfg.Endpoints) == 0 {
+	needed := len(cfg.Endpoints) > 0 || n.firewall.gate.on && len(cfg.Services) > 0 // see mayFragmentMark
+	if n.sockets == nil || n.byTables != nil || !needed {
 		return 0, nil
 	}
 	return n.sockets.Lead(n.balancerConfig(cfg))

@@ -56,7 +56,7 @@ type link struct {
 	Addresses []netip.Prefix // sorted
 	Proxy     bool           // a bridge that answers ARP for what is routed elsewhere
 	Strict    bool           // a bridge that passes no frame by its rules
-	Echo      int            // a bridge that answers pings to virtual addresses, by the program with this number
+	Echo      int            // a bridge that answers pings to virtual addresses, by the program with this number; also the gate, see mayFragmentMark
 	IPv6      bool           // it is on
 	Drifted   bool           // one of its sysctls has another value; only observed
 

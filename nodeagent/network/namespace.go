@@ -221,6 +221,7 @@ func (k *linux) observeKind(handle *netlink.Handle, l netlink.Link, made *link) 
 	case *netlink.Veth:
 		if out, in := k.names.gateLinks(); l.Name == out || l.Name == in {
 			made.Kind = gateKind
+			made.Echo, err = observeEcho(handle, l)
 		}
 	case *netlink.Vxlan:
 		made.VNI, made.Local = uint32(l.VxlanId), localOf(l)

@@ -244,7 +244,7 @@ func (n *Network) set(ctx context.Context, cfg Config) (Reached, error) {
 	g.program, g.api, failed = program, cmp.Or(n.options.API, cfg.API), errors.Join(failed, err)
 	var turns dns.Changes
 	n.want = lay(n.names, cfg, g, n.options.MTU, host, n.want, &turns)
-	n.firewall.gate.lay(n.names, n.want.host)
+	n.firewall.gate.lay(n.names, n.want.host, program)
 	n.fits = g.room(n.options.MTU, host)
 	if n.frameless {
 		n.want.host.Frames = nil

@@ -12,8 +12,8 @@ import (
 	"github.com/gitswarm/gitswarm/nodeagent/network/namespace"
 )
 
-// BridgeProgram is the name of the eBPF program that is attached to bridges. All other programs are
-// attached to socket hooks.
+// BridgeProgram is the name of the eBPF program that is attached to bridges, and to the gate of a
+// host with a firewall. All other programs are attached to socket hooks.
 const BridgeProgram = "answer"
 
 // AnswerPings attaches the eBPF program with the given ID to bridge, so that the bridge replies to

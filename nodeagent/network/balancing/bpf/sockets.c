@@ -331,9 +331,28 @@ static __always_inline int answerEcho(struct __sk_buff *skb, struct echo *e)
 	return back(skb, &e->link, s);
 }
 
+#define DONT_FRAGMENT 0x4000
+#define MAY_FRAGMENT_MARK (1 << 27) // mayFragmentMark of ../../gate.go
+
+// clearDF undoes what the gate's `dup` did to a packet that had no Don't Fragment flag.
+static __always_inline int clearDF(struct __sk_buff *skb, struct iphdr *ip)
+{
+	skb->mark = 0;
+	if (ip->frag_off & bpf_htons(DONT_FRAGMENT)) {
+		__u32 sum = bpf_ntohs(ip->check) + DONT_FRAGMENT; // RFC 1624
+		ip->frag_off &= ~bpf_htons(DONT_FRAGMENT);
+		ip->check = bpf_htons((sum & 0xffff) + (sum >> 16));
+	}
+	return TC_ACT_OK;
+}
+
+// answer runs on the packets that arrive on a bridge or from the gate.
 SEC("tc") int answer(struct __sk_buff *skb)
 {
 	void *data = (void *)(long)skb->data, *end = (void *)(long)skb->data_end;
+	struct iphdr *ip = data + sizeof(struct ethhdr);
+	if (skb->protocol == bpf_htons(ETH_P_IP) && skb->mark == MAY_FRAGMENT_MARK && (void *)(ip + 1) <= end)
+		return clearDF(skb, ip);
 	if (skb->protocol == bpf_htons(ETH_P_ARP) && data + sizeof(struct arp) <= end)
 		return answerARP(skb, data);
 	if (skb->protocol == bpf_htons(ETH_P_IP) && data + sizeof(struct echo) <= end)
