@@ -41,6 +41,7 @@ func newVolume(t *testing.T) string {
 		os.WriteFile(at("sparse"), []byte("start"), 0o600), os.Truncate(at("sparse"), 32<<20), os.Chmod(dir, os.ModeSetgid|0o770),
 	))
 	_ = unix.Setxattr(at("large"), "user.note", []byte("kept"), 0) // not every file system supports it
+	_ = unix.Setxattr(at("empty"), "user.mark", []byte("kept"), 0)
 	if privileges.Root() == nil {
 		check(t, errors.Join(os.Chown(dir, 70, 71), os.Chown(at("large"), 1234, 5678), os.Lchown(at("symlink"), 12, 34)))
 	}

@@ -35,6 +35,14 @@ type mark struct {
 	Service     swarm.ServiceID `json:"service"`
 	Generation  uint64          `json:"generation,omitempty"`
 	Interrupted bool            `json:"interrupted,omitempty"`
+	Inode       uint64          `json:"inode,omitempty"` // of the directory on which it was set
+}
+
+// acceptedBy reports whether an operator has restarted the service since this directory was found
+// incomplete. A copy has to be found incomplete again, because it may have been restored after the restart.
+func (m mark) acceptedBy(own mark) bool {
+	restarted := m.Service == own.Service && m.Generation < own.Generation
+	return m.Interrupted && restarted && m.Inode == own.Inode
 }
 
 // Container is a container that has been created.
@@ -65,8 +73,8 @@ type directory struct {
 // Begin examines the directories of a container that is about to start, and marks the empty ones.
 // The result is usable even if there is an error.
 func Begin(c Container) (*Start, error) {
-	own := mark{Task: c.Task.ID, Service: c.Task.Service, Generation: c.Task.Startup.Generation}
 	return examine(c, func(s *Start, dir directory) (keep bool, err error) {
+		own := mark{Task: c.Task.ID, Service: c.Task.Service, Generation: c.Task.Startup.Generation, Inode: dir.inode()}
 		found, marked := dir.mark()
 		switch {
 		case dir.empty():
@@ -74,13 +82,12 @@ func Begin(c Container) (*Start, error) {
 			return true, dir.setMark(own)
 		case !marked, found.Task != own.Task && !found.Interrupted && c.Runs(found.Task):
 			return false, nil
-		case found.Interrupted && found.Service == own.Service && found.Generation < own.Generation:
+		case found.acceptedBy(own):
 			return false, dir.removeMark()
 		}
-		interrupted := own
-		interrupted.Interrupted = true
+		own.Interrupted = true
 		s.incomplete = append(s.incomplete, dir)
-		return true, dir.setMark(interrupted)
+		return true, dir.setMark(own)
 	})
 }
 
@@ -221,6 +228,12 @@ func hasNoFiles(root *os.File, name string, budget *int) bool {
 	return !slices.ContainsFunc(entries, func(entry fs.DirEntry) bool {
 		return entry.Type().IsRegular() || entry.IsDir() && !hasNoFiles(root, path.Join(name, entry.Name()), budget)
 	})
+}
+
+func (d directory) inode() uint64 {
+	var stat unix.Stat_t
+	_ = unix.Fstat(int(d.Fd()), &stat) // the directory is open
+	return stat.Ino
 }
 
 func (d directory) mark() (m mark, found bool) {

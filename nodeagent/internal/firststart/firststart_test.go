@@ -1,6 +1,7 @@
 package firststart
 
 import (
+	"bytes"
 	"errors"
 	"os"
 	"path/filepath"
@@ -8,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/gitswarm/gitswarm/nodeagent/archive"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -99,4 +101,36 @@ func TestSecondContainerDoesNotInterruptTheFirst(t *testing.T) {
 	d.must(first.Finish())
 	d.running = ""
 	d.open(Begin, "c", 0, false, false)
+}
+
+// copied returns a copy of the data, as a move or the restore of a file backup makes it.
+func (d *data) copied() *data {
+	d.Helper()
+	var stream bytes.Buffer
+	_, err := archive.Pack(d.Context(), d.dir, &stream, nil)
+	d.must(err)
+	other := &data{T: d.T, dir: filepath.Join(d.TempDir(), "copy")}
+	d.must(archive.Unpack(d.Context(), &stream, other.dir))
+	return other
+}
+
+func TestCopyIsIncompleteIfItsSourceWasAtThatTime(t *testing.T) {
+	d := newData(t)
+	first := d.open(Begin, "a", 0, true, false)
+	d.write()
+	halfway := d.copied()
+	d.must(first.Finish())
+	d.copied().open(Begin, "b", 0, false, false)
+	halfway.open(Begin, "c", 0, false, true)
+	halfway.copied().open(Begin, "d", 0, false, true)
+}
+
+func TestRestartDoesNotAcceptDataThatIsRestoredLater(t *testing.T) {
+	d := newData(t)
+	d.open(Begin, "a", 0, true, false)
+	d.write()
+	d.open(Begin, "b", 0, false, true)
+	restored := d.copied()
+	restored.open(Begin, "c", 1, false, true) // the service was restarted between the backup and the restore
+	restored.open(Begin, "d", 2, false, false)
 }

@@ -401,3 +401,18 @@ func TestAnIndexStaysSmallAndGoesWithItsVolume(t *testing.T) {
 		t.Errorf("indexes of %q remain", left)
 	}
 }
+
+// Package firststart marks incomplete data with an extended attribute, which changes while no file does.
+func TestAttributeOfTheRootDirectoryIsAddedAndRemoved(t *testing.T) {
+	p := setup(t)
+	must(t, writeAt(p.file("table"), 0, noise(0, 100)))
+	p.sync(swarm.SyncConsistent)
+	err := unix.Setxattr(p.file("."), "user.mark", []byte("set"), 0)
+	if errors.Is(err, unix.ENOTSUP) {
+		t.Skip("the temporary directory has no extended attributes")
+	}
+	must(t, err)
+	p.sync(swarm.SyncConsistent)
+	must(t, unix.Removexattr(p.file("."), "user.mark"))
+	p.sync(swarm.SyncConsistent)
+}
