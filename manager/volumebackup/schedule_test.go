@@ -203,3 +203,26 @@ func TestDumpOnRemovedNodeIsTakenAgain(t *testing.T) {
 		c.wantBackups("20000101-000010")
 	})
 }
+
+func TestIncompleteDataIsNotBackedUpUntilItIsAccepted(t *testing.T) {
+	for name, policy := range map[string]swarm.BackupPolicy{"dump": dumps(), "files": archives()} {
+		t.Run(name, func(t *testing.T) {
+			inCluster(t, withSchedule(policy, "0 3 * * *", 1), func(c *cluster) {
+				c.seed("1")
+				c.stopTasks()
+				c.startTask("n1", func(task *swarm.Task) { task.Status.Incomplete = "/data" })
+				c.skip(3 * time.Hour)
+				c.skip(maxPostponement)
+				c.wantFailed(c.lastBackup(), "first start of shop/db was cut short")
+				c.want("the good backup", c.get("n2/1"), "backup 1")
+				_, err := c.Begin(c.Context(), "shop/data", "ana")
+				c.wantError(err, "first start of shop/db was cut short")
+
+				c.stopTasks()
+				c.startTask("n1")
+				c.advance(minHealthyTime + scheduleInterval)
+				c.want("problem of the next backup", c.lastBackup().Problem, "")
+			})
+		})
+	}
+}

@@ -29,10 +29,14 @@ var errNoVolume = errors.New("no node has the volume; see `gitswarm volume ls`")
 // file backup does not stop a service that is still starting.
 func (t *term) findSource(ctx context.Context, view *store.View, s target, now time.Time, canWait bool) (swarm.Task, error) {
 	task, healthy := healthyTask(view, s, now)
-	starting := !healthy && slices.ContainsFunc(view.Tasks(s.service.Stack()), func(task swarm.Task) bool {
-		return s.covers(task) && nodeReady(view, task.Node)
+	replicas := slices.DeleteFunc(view.Tasks(s.service.Stack()), func(task swarm.Task) bool {
+		return !s.covers(task) || !nodeReady(view, task.Node)
 	})
-	if starting && (canWait || s.policy.Dumps()) {
+	// A backup of incomplete data would evict good ones, and become the default for a restore.
+	if slices.ContainsFunc(replicas, func(task swarm.Task) bool { return task.Status.Incomplete != "" }) {
+		return task, fmt.Errorf("the first start of %s was cut short, so its data may be incomplete; see `gitswarm status %s`", s.service, s.service.Stack())
+	}
+	if starting := !healthy && len(replicas) > 0; starting && (canWait || s.policy.Dumps()) {
 		return task, transientError{fmt.Errorf("service %s, which runs the backup command, must be healthy for at least %s; see `gitswarm ps %[1]s`", s.service, minHealthyTime)}
 	}
 	if !healthy {
