@@ -1,6 +1,7 @@
 package nodeagent
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"time"
@@ -15,12 +16,15 @@ const (
 )
 
 // withOutput adds the end of a finished pre_start task's log to its status. The output then reaches
-// the rollout history together with the result, and outlives the container.
+// the rollout history together with the result, and outlives the container. A task of a restore that
+// has crashed gets the last line in its message, which becomes the restore's error.
 func (w *worker) withOutput(ctx context.Context, status swarm.TaskStatus) swarm.TaskStatus {
 	w.mu.Lock()
 	isStep := w.task.Run && w.id.IsPreStart()
+	restores := w.spec != nil && w.spec.Once != nil && w.spec.Once.Restore != nil
+	crashed := status.State == swarm.TaskFailed && !w.seen.Unhealthy()
 	w.mu.Unlock()
-	if !isStep || status.Exit == nil {
+	if wanted := isStep || restores && crashed; !wanted || status.Exit == nil {
 		return status
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), outputTimeout)
@@ -28,13 +32,18 @@ func (w *worker) withOutput(ctx context.Context, status swarm.TaskStatus) swarm.
 	tail := outputTail{partial: map[bool]string{}}
 	err := w.agent.config.Runtime.Logs(ctx, w.id, swarm.LogQuery{Tail: outputLines}, tail.add)
 	if err != nil {
-		w.agent.log.Warn("failed to read output of pre_start step", "task", w.id, "err", err)
+		w.agent.log.Warn("failed to read output of task", "task", w.id, "err", err)
 	}
-	status.Output = shortenOutput(w.redactOutput(ctx, tail.text))
+	output := shortenOutput(w.redactOutput(ctx, tail.text))
+	if isStep {
+		status.Output = output
+	} else if first, last := swarm.FirstAndLastLine(output); first != "" {
+		status.Message += ": " + cmp.Or(last, first)
+	}
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.seen.Last.Output = status.Output
+	w.seen.Last.Output, w.seen.Last.Message = status.Output, status.Message
 	return status
 }
 

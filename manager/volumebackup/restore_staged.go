@@ -229,7 +229,7 @@ func (t *term) load(ctx context.Context, job *restoreJob) error {
 	}
 	task, err := t.startTask(ctx, job, settle)
 	if err == nil && job.Staging.Automatic && policy.Type != "" {
-		err = t.Nodes.Command(ctx, swarm.ExecRequest{Task: task, Args: dbdump.Connect(policy.Type), Env: env}, nil, io.Discard)
+		err = t.command(ctx, swarm.ExecRequest{Task: task, Args: dbdump.Connect(policy.Type), Env: env}, nil, io.Discard)
 	}
 	if err != nil {
 		return fmt.Errorf("the service did not start on an empty volume: %w", startError{err})
@@ -244,7 +244,7 @@ func (t *term) load(ctx context.Context, job *restoreJob) error {
 	if policy.Type != "" {
 		request.Env = append(request.Env, dbdump.VolumeEnv(paths))
 	}
-	if err := t.pipeBackup(ctx, job.backup, func(input io.ReadCloser) error { return t.Nodes.Command(ctx, request, input, io.Discard) }); err != nil {
+	if err := t.pipeBackup(ctx, job.backup, func(input io.ReadCloser) error { return t.command(ctx, request, input, io.Discard) }); err != nil {
 		return fmt.Errorf("the restore command failed: %w", err)
 	}
 	ended, err := t.stopTask(ctx, task)
@@ -327,7 +327,7 @@ func (t *term) verify(ctx context.Context, job *restoreJob) error {
 			return environmentError{err}
 		}
 		output := lastLine{limit: 200}
-		err = t.Nodes.Command(limited, swarm.ExecRequest{Task: task, Args: policy.Verify.Command, Env: env}, nil, &output)
+		err = t.command(limited, swarm.ExecRequest{Task: task, Args: policy.Verify.Command, Env: env}, nil, &output)
 		if job.Staging.Output = output.String(); err != nil {
 			return fmt.Errorf("the verify command failed: %w", cmp.Or(limited.Err(), err))
 		}

@@ -246,6 +246,28 @@ func TestRestoreThatCannotWorkStopsNothing(t *testing.T) {
 	}
 }
 
+// The command's exit and the container's status reach the leader on different streams.
+func TestRestoreReportsTheContainerExitThatKilledItsCommand(t *testing.T) {
+	for op, command := range map[string]string{"load": "restore", "query": "verify"} {
+		t.Run(command, func(t *testing.T) {
+			inRestorable(t, verified(dumps()), func(c restorable) {
+				c.fail(op, errors.New("it was killed"))
+				release := c.block(op)
+				c.beginRestore(control.RestoreRequest{})
+				c.advance(time.Minute)
+				release()
+				c.advance(time.Second)
+				c.do(store.Command{ReportStatus: &store.ReportStatus{Tasks: []store.TaskReport{{
+					Task:   swarm.TaskID(c.targetsOf(op)),
+					Status: swarm.TaskStatus{State: swarm.TaskFailed, Message: "exited 3 after 2s: ERROR: syntax error"},
+				}}}})
+				c.advance(time.Minute)
+				c.wantUnchanged("the " + command + " command failed: the service stopped unexpectedly: exited 3 after 2s: ERROR: syntax error")
+			})
+		})
+	}
+}
+
 func TestFailedRestoreLeavesVolumeAsItWas(t *testing.T) {
 	duringLoad := func(event func(restorable)) func(restorable) {
 		return func(c restorable) {

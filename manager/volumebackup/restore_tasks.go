@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"time"
 
@@ -16,6 +17,9 @@ import (
 const (
 	taskPollInterval = 200 * time.Millisecond
 	exitKilled       = 128 + 9 // exit code after SIGKILL
+
+	// exitReportTimeout is how long a node may take to report the exit of a container after that of its command.
+	exitReportTimeout = 3 * time.Second
 )
 
 // finalError is an error that retryFor does not retry.
@@ -71,6 +75,21 @@ func exitError(id swarm.TaskID, status swarm.TaskStatus) error {
 		cause = environmentError{cause}
 	}
 	return fmt.Errorf("%w; see `gitswarm logs %s`", cause, id)
+}
+
+// command runs a command in a task of a restore. A container that exits kills its commands, so its
+// failure takes the place of the command's.
+func (t *term) command(ctx context.Context, request swarm.ExecRequest, input io.Reader, output io.Writer) error {
+	err := t.Nodes.Command(ctx, request, input, output)
+	if err == nil || ctx.Err() != nil {
+		return err
+	}
+	return retryFor(ctx, exitReportTimeout, func() error {
+		if task, _ := t.Store.View().Task(request.Task); task.Status.State == swarm.TaskFailed {
+			return finalError{fmt.Errorf("the service stopped unexpectedly: %w", exitError(task.ID, task.Status))}
+		}
+		return err
+	})
 }
 
 // stopTask stops a task gracefully and returns its last status. It fails if the task has crashed.

@@ -97,3 +97,50 @@ volumes: {data: {}}
 	})
 	w.expectItems("60")
 }
+
+func TestRestoreReplacesAnInterruptedImportAndNamesAFailingScript(t *testing.T) {
+	must(t, shared.PushSoftware(t.Context(), "postgres"))
+	const script = gatedImport + "[ ! -e /tmp/fail ] || { echo 'the import has a typo' >&2; exit 3; }\n"
+	w := begin(t, map[string]string{"shop/init/import.sh": script, "shop/compose.yaml": `services:
+  db:
+    image: REGISTRY/postgres:debian
+    environment: {POSTGRES_PASSWORD: example}
+    volumes: ["data:/var/lib/postgresql/data", "./init:/docker-entrypoint-initdb.d:ro"]
+    deploy: {update_config: {monitor: 0s}, restart_policy: {delay: 100ms}}
+    x-gitswarm: {backup: {type: postgres, verify: false}}
+volumes: {data: {}}
+`})
+	finishImport := func(files ...string) {
+		t.Helper()
+		w.untilImportIsHalfway()
+		w.run(0, append([]string{"exec", "shop/db", "--", "touch"}, files...)...)
+	}
+	restore := func(files ...string) string {
+		t.Helper()
+		result := make(chan string, 1)
+		go func() {
+			output, _ := w.Run(t.Context(), "volume", "restore", "shop/data")
+			result <- output
+		}()
+		finishImport(files...)
+		return <-result
+	}
+	finishImport("/tmp/continue")
+	w.wait(w.first, 0)
+	w.run(0, "volume", "backup", "shop/data")
+
+	w.run(0, "stop", "shop", "--wait")
+	w.run(0, "run", "--entrypoint", "sh", "shop/db", "--", "-c", "rm -r /var/lib/postgresql/data/*")
+	w.run(0, "start", "shop")
+	finishImport("/tmp/fail", "/tmp/continue")
+	w.until("the data is reported as incomplete", func() bool {
+		output, _ := w.Run(t.Context(), "status")
+		return strings.Contains(output, "was cut short")
+	})
+	expect(t, "a backup", w.run(1, "volume", "backup", "shop/data"), "was cut short")
+
+	expect(t, "the failed restore", restore("/tmp/fail", "/tmp/continue"), "exited 3", "the import has a typo")
+	expect(t, "the second restore", restore("/tmp/continue"), "restored from backup")
+	w.run(0, "status", "--wait", "--timeout", "90s")
+	w.expectItems("60")
+}
