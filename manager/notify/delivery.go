@@ -110,10 +110,9 @@ func (d delivery) rejectsMessage(err error) bool {
 		return false
 	case http.StatusUnauthorized, http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusGone:
 		return false // the URL or the credentials are wrong
-	case http.StatusInternalServerError:
-		return d.persistent
 	}
-	return response.status/100 == 4 // a web application firewall responds with 403
+	// A web application firewall responds with 403, and a proxy with 502 if the message crashes its upstream.
+	return response.status/100 == 4 || d.persistent && response.status/100 == 5
 }
 
 // rejectsEmailAt reports whether a mail server has rejected the given step of a transaction. Its

@@ -71,7 +71,8 @@ func TestLongBatchIsSplitWithoutLoss(t *testing.T) {
 }
 
 func TestRejectedAlertIsReportedAndBlocksNoOther(t *testing.T) {
-	for status, delay := range map[int]time.Duration{400: 0, 403: 0, 413: 0, 422: 0, 500: 160 * time.Second} {
+	const retries = 160 * time.Second
+	for status, delay := range map[int]time.Duration{400: 0, 403: 0, 413: 0, 422: 0, 500: retries, 502: retries, 503: retries, 504: retries} {
 		c := newChat(status, func(body string) bool { return strings.Contains(body, "spam") })
 		withLeader(t, &c.fakeWebhook, func(l *leader) {
 			l.subscribe(swarm.Receiver{Name: "ops", Body: textOnly, On: []swarm.NotificationEvent{swarm.NewsFailed}})
@@ -103,7 +104,7 @@ func TestAlertIsSentWithoutItsRejectedReason(t *testing.T) {
 }
 
 func TestAlertsWaitForAReceiverThatRejectsEverything(t *testing.T) {
-	for _, status := range []int{400, 401, 403, 404, 429, 500, 503} {
+	for _, status := range []int{400, 401, 403, 404, 429, 500, 502, 503} {
 		var repaired atomic.Bool
 		c := newChat(status, func(string) bool { return !repaired.Load() })
 		withLeader(t, &c.fakeWebhook, func(l *leader) {
@@ -113,6 +114,8 @@ func TestAlertsWaitForAReceiverThatRejectsEverything(t *testing.T) {
 			repaired.Store(true)
 			l.advance(6 * time.Minute)
 			l.want(fmt.Sprint("alerts after ", status), [2]int{c.count("stack blog"), c.count("stack shop")}, [2]int{1, 1})
+			l.want("in order", strings.Index(c.shown, "stack blog") < strings.Index(c.shown, "stack shop"), true)
+			l.want("notices", c.count("could not be delivered"), 0)
 			l.want("problem", l.Receivers()[0].Problem, "")
 		})
 	}

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -66,11 +67,14 @@ func TestFailingReceiverIsAProblemUntilItIsRepaired(t *testing.T) {
 		"removed":     func(l *leader) { _ = l.RemoveReceiver(l.Context(), "ops", "ana") },
 		"not leading": func(l *leader) { l.stop() },
 	} {
-		withLeader(t, &fakeWebhook{statusCodes: []int{503, 503, 503, 503, 503}}, func(l *leader) {
+		var up atomic.Bool
+		c := newChat(503, func(string) bool { return !up.Load() })
+		withLeader(t, &c.fakeWebhook, func(l *leader) {
 			l.fail("shop")
 			l.advance(4 * time.Minute)
 			l.want("failing", len(l.Failing()), 1)
 			l.want("queued alerts, none about the receiver itself", l.Receivers()[0].Waiting, 1)
+			up.Store(true)
 			repair(l)
 			l.want("failing when "+name, len(l.Failing()), 0)
 		})
