@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -54,22 +55,28 @@ func TestCtrlCReachesOrEndsAnAttachedProgram(t *testing.T) {
 	}
 }
 
-func TestAttachedProgramEndsWithItsClient(t *testing.T) {
-	ctx, hangUp := context.WithCancel(t.Context())
-	defer hangUp()
-	spec := shell(t, "echo ready; exec sleep 1000")
-	spec.Once = &swarm.Once{Waits: true}
-	r, s, id := shared.open(t), newTalk(), started(t, spec).ID
-	defer close(s.frames)
-	ended := make(chan error, 1)
-	go func() { ended <- r.Exec(ctx, swarm.ExecRequest{Task: id, Program: true}, s) }()
-	if err := eventually(func() error { return s.heard("ready") }); err != nil {
-		t.Fatal(err)
-	}
-	l, err := r.alive(id)
-	hangUp()
-	if execErr := <-ended; err != nil || execErr == nil || !l.over() {
-		t.Errorf("the container outlives its client: %v, %v", err, execErr)
+// The handler writes more than a pipe holds, which must neither block it nor fail. The input must not end.
+func TestAttachedProgramHandlesItsStopSignalAfterItsClientHasGone(t *testing.T) {
+	for _, tty := range []bool{false, true} {
+		ctx, hangUp := context.WithCancel(t.Context())
+		defer hangUp()
+		spec := shell(t, `trap 'head -c 300000 /dev/zero && exit 5; exit 6' TERM; exec 3<&0; cat <&3 & echo ready; wait; exit 7`)
+		spec.Once = &swarm.Once{Waits: true}
+		r, s, id := shared.open(t), newTalk(), started(t, spec).ID
+		ended := make(chan error, 1)
+		go func() { ended <- r.Exec(ctx, swarm.ExecRequest{Task: id, Program: true, Stdin: true, TTY: tty}, s) }()
+		if err := eventually(func() error { return s.heard("ready") }); err != nil {
+			t.Fatal(err)
+		}
+		l, err := r.alive(id)
+		hangUp()
+		close(s.frames)
+		if execErr := <-ended; err != nil || execErr == nil {
+			t.Fatalf("got errors %v and %v, want only the second", err, execErr)
+		}
+		if err := r.Stop(t.Context(), id, "", time.Minute); err != nil || l.exit.Code != 5 {
+			t.Errorf("with terminal %t: got %v and exit %d, want the handler's 5", tty, err, l.exit.Code)
+		}
 	}
 }
 

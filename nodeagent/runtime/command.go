@@ -213,14 +213,26 @@ func (c *command) hearExit() {
 	c.exited <- exitKilled // its parent was killed, or hung up on
 }
 
+// release ends a command and closes its files. A container's program is not killed, because the
+// manager stops its task with the stop signal and grace period. It keeps its files until then.
+func (c *command) release(files *stdio) {
+	if c.first == nil {
+		c.end()
+		files.close()
+		return
+	}
+	go func() {
+		<-c.gone // at the latest when the runtime closes
+		c.end()
+		files.close()
+	}()
+}
+
 // end ends what is left of the command, and returns when nothing is.
 func (c *command) end() {
 	c.control.Close()
 	if c.terminal != nil {
 		defer c.terminal.Close()
-	}
-	if c.first != nil {
-		c.first.kill()
 	}
 	for deadline := time.Now().Add(shortTimeout); time.Now().Before(deadline); {
 		select {

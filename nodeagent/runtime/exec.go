@@ -43,6 +43,7 @@ type ExecStream interface {
 // last frame sent carries its exit code: 127 for a command that is not there, 126 for one
 // that can't be executed. When ctx ends or the stream breaks
 // the process is killed. What it started and left behind ends with it.
+// The container's own program (ExecRequest.Program) runs on instead, until its task is stopped.
 func (r *Runtime) Exec(ctx context.Context, request swarm.ExecRequest, stream ExecStream) error {
 	if request.ForwardPort != 0 || request.Copy != nil {
 		return r.execBuiltin(ctx, request, stream)
@@ -55,6 +56,9 @@ func (r *Runtime) Exec(ctx context.Context, request swarm.ExecRequest, stream Ex
 	}
 
 	sender := &frameSender{stream: stream, broken: cancel}
+	if request.Program {
+		defer sender.detach()
+	}
 	code, err := r.run(ctx, p, dialog{
 		stdin: request.Stdin, whole: request.Whole || request.Program, readsAll: request.ReadsAll,
 		stdout: &frameWriter{sender, func(b []byte) swarm.ExecFrame { return swarm.ExecFrame{Stdout: b} }},
@@ -78,7 +82,9 @@ func (r *Runtime) Exec(ctx context.Context, request swarm.ExecRequest, stream Ex
 
 // hear hands on what the caller says until it says no more.
 func hear(stream ExecStream, c *command, stdin io.WriteCloser) {
-	defer stdin.Close()
+	if c.first == nil { // a program outlives its caller, and must not take interrupted input for complete
+		defer stdin.Close()
+	}
 	for {
 		frame, err := stream.Recv()
 		if err != nil {
@@ -282,7 +288,6 @@ func (r *Runtime) run(ctx context.Context, p *execution, d dialog) (code int, er
 	if err != nil {
 		return 0, environmentError("start command: %w", err)
 	}
-	defer files.close()
 	release := r.deferPauses(p.life.container.ID())
 	start := r.startCommand
 	if p.program {
@@ -294,9 +299,10 @@ func (r *Runtime) run(ctx context.Context, p *execution, d dialog) (code int, er
 		refusal.Reason = cmp.Or(p.diagnose(), refusal.Reason)
 	}
 	if err != nil {
+		files.close()
 		return 0, err
 	}
-	defer c.end()
+	defer c.release(files)
 	if d.timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, d.timeout, ErrProbeTimeout)

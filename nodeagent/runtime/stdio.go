@@ -87,7 +87,10 @@ func (s *stdio) copy(c *command, d dialog) (read <-chan struct{}) {
 	}
 	var all sync.WaitGroup
 	for file, to := range from {
-		all.Go(func() { _, _ = io.Copy(to, file) }) // a terminal ends with an error
+		all.Go(func() {
+			_, _ = io.Copy(to, file)         // a terminal ends with an error
+			_, _ = io.Copy(io.Discard, file) // a signal handler must not block once the caller has gone
+		})
 	}
 	done := make(chan struct{})
 	go func() {

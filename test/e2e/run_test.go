@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -96,4 +97,32 @@ func TestCronJobRunsOnSchedule(t *testing.T) {
 		}
 		w.wait(w.first, 0)
 	})
+}
+
+func TestInterruptedRunGetsItsStopSignal(t *testing.T) {
+	must(t, shared.PushSoftware(t.Context(), "postgres"))
+	w := settled(t, map[string]string{"shop/compose.yaml": `services:
+  tool:
+    image: REGISTRY/postgres:debian
+    entrypoint: [sh, -c]
+    command: [sleep 1000]
+    stop_signal: SIGUSR1
+    stop_grace_period: 1m
+    init: true
+    volumes: ["data:/data"]
+    ` + instant + `
+volumes: {data: {}}
+`})
+	exists := func(file string) func() bool {
+		return func() bool {
+			_, exit := w.Run(t.Context(), "exec", "shop/tool.1", "--", "test", "-e", file)
+			return exit == 0
+		}
+	}
+	attached := w.command(t.Context(), "run", "shop/tool", "--", `trap 'echo stopping && touch /data/handled; exit' USR1; touch /data/ready; sleep 1000 & wait`)
+	must(t, attached.Start())
+	w.until("the command runs", exists("/data/ready"))
+	must(t, attached.Process.Signal(os.Interrupt))
+	_ = attached.Wait() // reports the interruption
+	w.until("the handler has run", exists("/data/handled"))
 }
