@@ -299,6 +299,11 @@ func (g *generator) command(verb string) command {
 	c := command{verb: verb, service: pick(g, g.daemons()...), args: []string{"/probe", pick(g, "-x", "two words", "$HOME", "")}}
 	c.args = append(c.args, fmt.Sprint("once=", pick(g, 0, 0, 1, 42, 255)))
 	c.flags = slices.Concat(some(g, 25, []string{"-e", "ALPHA=from flag"}, []string{"-u", pick(g, "app", "0", "1234:50")}, []string{"-w", "/srv"})...)
+	if at := slices.Index(c.flags, "0"); at >= 0 && verb == "exec" && c.service.keys["security_opt"] != nil {
+		// With no-new-privileges, Docker 20.10 gives root no capabilities in another user's container.
+		// Docker 25 gives it the container's, and so does gitswarm.
+		c.flags[at] = "app"
+	}
 	c.stdin = pick(g, "", "one line\n", "no newline\x00\r", strings.Repeat("0123456789", 30000))
 	return c
 }
