@@ -16,9 +16,11 @@ import (
 )
 
 const (
-	// checkInterval is longer than the daemon takes to restore its rules after a firewall was reloaded.
 	checkInterval = 10 * time.Second
 	never         = time.Duration(0)
+
+	// repairTimeout is how long a firewall may take to reload, and the daemon to restore its exceptions.
+	repairTimeout = time.Minute
 
 	maxFirewallFindings = 16 // a published range can have thousands of ports
 )
@@ -35,6 +37,7 @@ type Monitor struct {
 	needs    networkNeeds
 	suspects []swarm.HostFinding // of the last firewall check
 	blocked  []swarm.HostFinding // those that are reported
+	repairBy time.Time           // when a transient state of the firewall counts as lasting; zero without one
 }
 
 // watchedCheck is a check with the intervals at which it is repeated.
@@ -107,7 +110,7 @@ func (m *Monitor) NetworkChanged(config network.Config, served []swarm.Port) boo
 	}
 	before := m.needs
 	m.needs = needs
-	m.checkFirewall(func(f swarm.HostFinding) bool { return !before.includes(f) })
+	m.checkFirewall(time.Now(), func(f swarm.HostFinding) bool { return !before.includes(f) })
 	return m.publish()
 }
 
@@ -122,7 +125,7 @@ func (m *Monitor) check(now time.Time) (changed bool) {
 	}
 	running.Wait()
 	suspects := m.suspects
-	m.checkFirewall(func(f swarm.HostFinding) bool { return hasFinding(suspects, f) })
+	m.checkFirewall(now, func(f swarm.HostFinding) bool { return hasFinding(suspects, f) })
 	return m.publish()
 }
 
@@ -136,19 +139,24 @@ func (c *watchedCheck) due(now time.Time) bool {
 
 // checkFirewall reports what was blocked before, and what confirmed accepts. A firewall that is being
 // reloaded blocks traffic for a moment.
-func (m *Monitor) checkFirewall(confirmed func(swarm.HostFinding) bool) {
+func (m *Monitor) checkFirewall(now time.Time, confirmed func(swarm.HostFinding) bool) {
 	var all []netdoctor.Finding
 	if m.needs.forwarding || len(m.needs.ports) > 0 {
 		all, _ = m.firewall(m.needs.ports) // after an error, findings are missing but none is false
 	}
-	before := m.blocked
+	before, repairing := m.blocked, m.awaitsRepair(now, all)
 	m.suspects, m.blocked = nil, nil
 	for _, found := range all {
 		f := swarm.HostFinding{Effect: swarm.HostPortClosed, Check: found.Name, Text: found.Text, Remedy: found.Remedy, Port: found.Port}
 		if found.Code == netdoctor.CodeForwardDropped {
 			f.Effect = swarm.HostForwardingBlocked
 		}
-		if !found.Outage || !m.needs.includes(f) || f.Effect == swarm.HostPortClosed && len(m.suspects) >= maxFirewallFindings {
+		outage := found.Outage || transient(found) && !repairing
+		if i := indexOf(before, f); !outage && repairing && i >= 0 {
+			f, outage = before[i], true // a reload hides whether the cause is gone
+		}
+		tooMany := f.Effect == swarm.HostPortClosed && len(m.suspects) >= maxFirewallFindings
+		if !outage || !m.needs.includes(f) || tooMany {
 			continue
 		}
 		m.suspects = append(m.suspects, f)
@@ -158,8 +166,24 @@ func (m *Monitor) checkFirewall(confirmed func(swarm.HostFinding) bool) {
 	}
 }
 
-func hasFinding(all []swarm.HostFinding, f swarm.HostFinding) bool {
-	return slices.ContainsFunc(all, func(other swarm.HostFinding) bool { return other.Effect == f.Effect && other.Port == f.Port })
+// transient reports whether a finding ends without an administrator: the firewall is reloading, or the daemon
+// has yet to restore its exceptions.
+func transient(f netdoctor.Finding) bool { return f.Code == netdoctor.CodeForwardDropped && !f.Outage }
+
+// awaitsRepair reports whether the firewall has been in a transient state for less than repairTimeout.
+func (m *Monitor) awaitsRepair(now time.Time, all []netdoctor.Finding) bool {
+	if !slices.ContainsFunc(all, transient) {
+		m.repairBy = time.Time{}
+	} else if m.repairBy.IsZero() {
+		m.repairBy = now.Add(repairTimeout)
+	}
+	return now.Before(m.repairBy)
+}
+
+func hasFinding(all []swarm.HostFinding, f swarm.HostFinding) bool { return indexOf(all, f) >= 0 }
+
+func indexOf(all []swarm.HostFinding, f swarm.HostFinding) int {
+	return slices.IndexFunc(all, func(other swarm.HostFinding) bool { return other.Effect == f.Effect && other.Port == f.Port })
 }
 
 func (m *Monitor) publish() (changed bool) {

@@ -67,6 +67,35 @@ func TestFirewallReloadIsNotReported(t *testing.T) {
 	}
 }
 
+func TestFirewallThatIsBeingRepairedIsReportedOnlyIfThatLasts(t *testing.T) {
+	closed := netdoctor.Finding{Code: netdoctor.CodePortClosed, Port: published, Outage: true}
+	reloading := []netdoctor.Finding{{Code: netdoctor.CodeForwardDropped}, {Code: netdoctor.CodePortClosed, Port: published}}
+	m, found, now := monitorBehind(new(false)), reloading, time.Now()
+	m.firewall = func([]swarm.Port) ([]netdoctor.Finding, error) { return found, nil }
+	m.NetworkChanged(network.Config{Endpoints: make([]network.Endpoint, 1)}, []swarm.Port{published})
+	expectClosed(t, m, "with a first container during a reload", "[]")
+	for _, step := range []struct {
+		name   string
+		found  []netdoctor.Finding
+		checks int
+		want   string // port 0 stands for container traffic
+	}{
+		{"a slow reload", reloading, 4, "[]"},
+		{"a closed port", []netdoctor.Finding{closed}, 2, "[8080]"},
+		{"another slow reload", reloading, 5, "[8080]"},
+		{"the port is open, and the exceptions are still missing", reloading[:1], 1, "[]"},
+		{"they stay missing", reloading[:1], 2, "[0]"},
+		{"they are back", nil, 1, "[]"},
+	} {
+		found = step.found
+		for range step.checks {
+			now = now.Add(checkInterval)
+			m.check(now)
+		}
+		expectClosed(t, m, step.name, step.want)
+	}
+}
+
 func TestExpensiveCheckIsRepeatedOnlyWhileItFails(t *testing.T) {
 	m, runs, now := monitorBehind(new(false)), 0, time.Now()
 	m.checks = []watchedCheck{{passing: never, failing: time.Minute, namedCheck: namedCheck{"veth", func() Finding {

@@ -177,7 +177,7 @@ func TestHostFirewallDecidesAboutPublishedPorts(t *testing.T) {
 			m.serve("outside", 80)
 			m.run("host", "sh", "-ec", strictPath)
 			m.install(f)
-			if all := m.firewallFindings(); len(all) == 0 || all[0].Code != doctor.CodeForwardDropped {
+			if all := m.firewallFindings(); !slices.ContainsFunc(all, func(f doctor.Finding) bool { return f.Code == doctor.CodeForwardDropped && !f.Outage }) {
 				t.Errorf("before the daemon reacts, got findings %+v", all)
 			}
 			m.followFirewall()

@@ -35,6 +35,11 @@ func Firewall(prefix string, dataPort uint16, ports []swarm.Port) ([]Finding, er
 			all = append(all, h.port(p, firewall.New)...)
 		}
 	}
+	if rules.Reloading() {
+		for i := range all {
+			all[i].Outage = false
+		}
+	}
 	if len(all) == 0 {
 		all = []Finding{{Name: "firewall", OK: true, Text: "no other program's rules drop container or incoming traffic"}}
 	}
@@ -98,8 +103,12 @@ func (h host) containerTraffic() (all []Finding) {
 			all = append(all, Finding{Name: chainName(c), OK: true,
 				Text: "drops container traffic; the daemon adds rules to accept it while this host is in a cluster"})
 		default:
-			all = append(all, Finding{Name: chainName(c), Code: CodeForwardDropped, Outage: c.Hook == firewall.Forward,
-				Text: owner(c) + " drops unmatched packets, including container traffic", Remedy: h.forwardRemedy(c)})
+			f := Finding{Name: chainName(c), Remedy: h.forwardRemedy(c),
+				Text: owner(c) + " drops unmatched packets, including container traffic"}
+			if c.Hook == firewall.Forward {
+				f.Code, f.Outage = CodeForwardDropped, !c.Managed() // the daemon repairs a managed chain
+			}
+			all = append(all, f)
 		}
 	}
 	return all

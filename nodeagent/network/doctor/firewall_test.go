@@ -134,7 +134,21 @@ func TestFirewallDetectsForwardDrop(t *testing.T) {
 	}
 }
 
-// A closed FORWARD chain is an outage on a node whose daemon has not added its rules.
+// firewalld has the table firewalld_policy_drop for as long as it reloads.
+func TestFirewalldReloadIsNoOutage(t *testing.T) {
+	for table, outage := range map[string]bool{"firewalld_policy_drop": false, "handwritten": true} {
+		failed := findings(t, []string{"nft", `table inet ` + table + ` {
+			chain filter_input { type filter hook input priority 9; policy drop; ct state established,related accept; }
+			chain filter_forward { type filter hook forward priority 9; policy drop; ct state established,related accept; }
+		}`})
+		failed = slices.DeleteFunc(failed, func(f Finding) bool { return f.Port.Published == 4789 }) // never an outage
+		if len(failed) != 2 || failed[0].Code != CodeForwardDropped || failed[0].Outage != outage || failed[1].Outage != outage {
+			t.Errorf("%s: got findings %+v", table, failed)
+		}
+	}
+}
+
+// A closed FORWARD chain is a finding until the daemon has added its rules, but no lasting outage.
 func TestFirewallDetectsIptablesForwardDrop(t *testing.T) {
 	privileges.Require(t, privileges.Programs("iptables-nft", "iptables-legacy"))
 	for rules, drops := range map[string]bool{
@@ -147,7 +161,7 @@ func TestFirewallDetectsIptablesForwardDrop(t *testing.T) {
 	} {
 		for _, iptables := range []string{"iptables-nft", "iptables-legacy"} {
 			failed := findings(t, []string{"nft", "table ip gitswarm_gs { chain forward { }; }"}, []string{"sh", "-ec", "i=" + iptables + "; $i " + rules})
-			if (len(failed) == 1 && failed[0].Code == CodeForwardDropped && failed[0].Outage) != drops {
+			if (len(failed) == 1 && failed[0].Code == CodeForwardDropped && !failed[0].Outage) != drops {
 				t.Errorf("%s %s: got findings %v", iptables, rules, failed)
 			}
 		}

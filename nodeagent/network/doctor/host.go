@@ -15,7 +15,7 @@ import (
 const (
 	CodePortClosed     = "firewall-port-closed"      // the host's firewall drops connections to Port
 	CodePortUnfiltered = "firewall-port-unfiltered"  // Port is reachable although the host's firewall closes it
-	CodeForwardDropped = "firewall-drops-containers" // the host's firewall drops container traffic
+	CodeForwardDropped = "firewall-drops-containers" // the host's firewall drops container traffic; transient unless Outage
 )
 
 // Finding is the result of one diagnostic check.
@@ -25,9 +25,9 @@ type Finding struct {
 	Text   string // description of the result
 	Remedy string // suggested fix if OK is false
 
-	Code   string     // stable identifier; only findings about the firewall have one
+	Code   string     // stable identifier; only findings about ports and forwarded traffic have one
 	Port   swarm.Port // the affected port, if any
-	Outage bool       // the traffic is certainly dropped, whatever its source
+	Outage bool       // the traffic is certainly dropped, whatever its source, until an administrator acts
 }
 
 // BridgeFilter checks whether bridged packets traverse iptables (br_netfilter).

@@ -156,6 +156,11 @@ func (t *Table) Ufw() bool { return t.has("ufw-user-input") || t.has("ufw6-user-
 // Firewalld reports whether the table belongs to firewalld.
 func (t *Table) Firewalld() bool { return t.Name == "firewalld" }
 
+// Reloading reports whether firewalld drops all new connections, as it does until a reload has finished.
+func (s Ruleset) Reloading() bool {
+	return slices.ContainsFunc(s, func(c Chain) bool { return c.Table.Name == "firewalld_policy_drop" && c.Hook == Forward })
+}
+
 func (t *Table) has(chain string) bool {
 	_, found := t.rules[chain]
 	return found
