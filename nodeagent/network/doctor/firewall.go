@@ -121,15 +121,16 @@ func (h host) port(p swarm.Port, state firewall.State) []Finding {
 		return nil
 	}
 	public := p.Target != 0 || p.Published == 80 || p.Published == 443
-	ipv6 := address.Is6() && !address.IsUnspecified() || !public && h.nodes6
-	f, closed := h.closed(p, state, public, ipv6)
-	if !closed && public && h.containers6 && (!address.IsValid() || address.IsUnspecified()) {
+	allAddresses := !address.IsValid() || address.IsUnspecified()
+	onlyIPv6 := address.Is6() && !allAddresses || !public && h.nodes6
+	alsoIPv6 := public && h.containers6 && allAddresses
+	f, closed := h.closed(p, state, public, onlyIPv6)
+	if !closed && alsoIPv6 {
 		f, closed = h.closed(p, state, public, true)
 		f.Text, f.Outage = f.Text+" over IPv6", false
 	}
 
-	direct := h.active && p.Target != 0 && !p.ProxyHeader &&
-		(!h.gated || slices.Contains(h.unfiltered, fmt.Sprintf("%s . %d", cmp.Or(p.Protocol, swarm.TCP), p.Published)))
+	direct := h.bypassesInput(p)
 	switch {
 	case direct && !h.rules.Forwards(h.prefix, p):
 		return []Finding{{Name: "firewall", Code: CodePortClosed, Port: p, Outage: true, Remedy: "modprobe -a nft_dup_ipv4 nft_dup_ipv6 && systemctl restart gitswarm",
@@ -144,6 +145,13 @@ func (h host) port(p swarm.Port, state firewall.State) []Finding {
 		return nil
 	}
 	return []Finding{f}
+}
+
+// bypassesInput reports whether a port is redirected to containers without traversing the input chains.
+func (h host) bypassesInput(p swarm.Port) bool {
+	redirected := h.active && p.Target != 0 && !p.ProxyHeader
+	unfiltered := slices.Contains(h.unfiltered, fmt.Sprintf("%s . %d", cmp.Or(p.Protocol, swarm.TCP), p.Published))
+	return redirected && (!h.gated || unfiltered)
 }
 
 // closed examines the input chains of one address family. A rule that admits some sources to all

@@ -96,6 +96,11 @@ func (c Chain) end() int {
 	return len(c.rules[c.Name])
 }
 
+// needsExceptions reports whether the chain drops gitswarm's traffic by default, or in Tailscale's input chain.
+func (c Chain) needsExceptions() bool {
+	return c.Closed() || c.Hook == Input && c.has(tailscaleInput)
+}
+
 // wanted returns the exceptions that a closed chain needs.
 func (c Chain) wanted(prefix string) []exception {
 	all := prefix + "+"
@@ -153,10 +158,13 @@ func (c Chain) Admits(prefix string) bool {
 	var have []exception
 	end := c.end()
 	for i, r := range c.rules[c.Name] {
-		switch text := comment(r); {
-		case text == ownComments+prefix && i < end:
+		text := comment(r)
+		own, foreign := text == ownComments+prefix, !strings.HasPrefix(text, ownComments)
+		afterExceptions := len(have) > 0 && i < end
+		switch {
+		case own && i < end:
 			have = append(have, exceptionOf(r))
-		case text == ownComments+prefix, len(have) > 0 && i < end && !strings.HasPrefix(text, ownComments):
+		case own, foreign && afterExceptions:
 			return false
 		}
 	}
@@ -183,7 +191,7 @@ func (t *Table) inZone(prefix string) bool {
 func (s Ruleset) Admit(ctx context.Context, prefix string) (failed error) {
 	for _, c := range s {
 		switch {
-		case !c.Managed() || !c.Closed() && (c.Hook != Input || !c.has(tailscaleInput)) || c.Admits(prefix):
+		case !c.Managed() || !c.needsExceptions() || c.Admits(prefix):
 		case c.Firewalld(): // which may own its table, so that no other process can change it
 			failed = errors.Join(failed, run(ctx, "", "firewall-cmd", "--zone=trusted", "--add-interface="+prefix+"+"))
 		default:

@@ -288,8 +288,10 @@ func (p Packet) match(e *expr.Match) answer {
 	case *xt.ConntrackMtinfo3:
 		return p.conntrack(&m.ConntrackMtinfo2)
 	case *xt.Unknown:
-		switch b := []byte(*m); {
-		case e.Name == "multiport" && e.Rev == 1 && len(b) >= multiportSize && b[0] == 1 && p.Port != 0:
+		b := []byte(*m)
+		isMultiport := e.Name == "multiport" && e.Rev == 1 && len(b) >= multiportSize
+		switch {
+		case isMultiport && b[0] == multiportDestination && p.Port != 0:
 			listed := slices.ContainsFunc(multiports(b), func(ports [2]uint16) bool { return inRange(ports, p.Port) })
 			return known(listed != (b[multiportSize-1] != 0))
 		case e.Name == "state" && len(b) >= 4: // struct xt_state_info
@@ -331,6 +333,8 @@ func (p Packet) conntrack(m *xt.ConntrackMtinfo2) answer {
 // which end's ports it is about, how many, 15 ports, whether a range begins with each,
 // and whether all others are meant.
 const multiportSize = 1 + 1 + 15*2 + 15 + 1
+
+const multiportDestination = 1 // XT_MULTIPORT_DESTINATION
 
 func multiports(list []byte) (all [][2]uint16) {
 	port := func(i int) uint16 { return binary.NativeEndian.Uint16(list[2+2*i:]) }
@@ -377,7 +381,9 @@ func find(all []nftables.SetElement, key []byte) (last nftables.SetElement, foun
 	intervals := false
 	for _, e := range all {
 		intervals = intervals || e.IntervalEnd
-		if order := bytes.Compare(e.Key, last.Key); bytes.Compare(e.Key, key) <= 0 && (order > 0 || order == 0 && !e.IntervalEnd) {
+		order := bytes.Compare(e.Key, last.Key)
+		later := order > 0 || order == 0 && !e.IntervalEnd // an interval may start where another ends
+		if later && bytes.Compare(e.Key, key) <= 0 {
 			last = e
 		}
 	}
