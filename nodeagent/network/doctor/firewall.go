@@ -1,5 +1,5 @@
-// Package doctor finds what on a host keeps containers' networks from working: above all
-// other programs' firewall rules, of which it says how to change them. It changes nothing.
+// Package doctor diagnoses host settings that break container networking, mainly other programs'
+// firewall rules, and suggests the commands that fix them. It changes nothing.
 package doctor
 
 import (
@@ -46,7 +46,7 @@ func Firewall(prefix string, dataPort uint16, ports []swarm.Port) ([]Finding, er
 	return all, err
 }
 
-// host is a firewall, and what the daemon's own tables show about the node.
+// host holds the firewall's rules, and the node's state as read from the daemon's own tables.
 type host struct {
 	rules  firewall.Ruleset
 	prefix string
@@ -98,7 +98,7 @@ func (h host) containerTraffic() (all []Finding) {
 			return !c.Evaluate(p).Accepted()
 		})
 		switch {
-		case !dropped || c.Managed() && c.Admits(h.prefix): // what is still dropped is so on purpose
+		case !dropped || c.Managed() && c.Admits(h.prefix): // any remaining drops are intentional
 		case c.Managed() && !h.active:
 			all = append(all, Finding{Name: chainName(c), OK: true,
 				Text: "drops container traffic; the daemon adds rules to accept it while this host is in a cluster"})
@@ -154,8 +154,8 @@ func (h host) bypassesInput(p swarm.Port) bool {
 	return redirected && (!h.gated || unfiltered)
 }
 
-// closed examines the input chains of one address family. A rule that admits some sources to all
-// ports is enough between nodes, but it is no sign that a public port was considered.
+// closed examines the input chains of one address family. A rule that accepts some sources on all
+// ports is sufficient between nodes. A public port must accept any source, or have a rule of its own.
 func (h host) closed(p swarm.Port, state firewall.State, public, ipv6 bool) (f Finding, closed bool) {
 	anyone := firewall.Connection(h.prefix, p, ipv6)
 	anyone.State = state
