@@ -119,5 +119,9 @@ func (d delivery) rejectsMessage(err error) bool {
 // replies 5xx are permanent, and 4xx are temporary (RFC 5321, section 4.2.1).
 func (d delivery) rejectsEmailAt(err error, step mail.SendErrReason) bool {
 	reply, ok := errors.AsType[*mail.SendError](err)
-	return ok && reply.Reason == step && (reply.ErrorCode()/100 == 5 || d.persistent && reply.ErrorCode()/100 == 4)
+	if !ok || reply.Reason != step {
+		return false
+	}
+	permanent, temporary := reply.ErrorCode()/100 == 5, reply.ErrorCode()/100 == 4
+	return permanent || temporary && d.persistent
 }
