@@ -29,7 +29,8 @@ func (s Stack) Needing(task swarm.Task) (job swarm.Task, found bool) {
 		return job, false
 	}
 	for _, job := range s.Tasks {
-		if job.Job && (job.Run == nil || job.IsPreStart()) && s.runs(job) && s.dependsOn(job.Service.Name(), task.Service.Name()) {
+		keepsDependencies := job.Job && (job.Run == nil || job.IsPreStart())
+		if keepsDependencies && s.runs(job) && s.dependsOn(job.Service.Name(), task.Service.Name()) {
 			return job, true
 		}
 	}
