@@ -111,7 +111,9 @@ func (w *worker) observeFirstStart(start *firststart.Start, started time.Time) b
 	case running:
 		over = seen.Health.Passed || listensOnNetwork(netns) || seen.Initializing && !start.Initializing(time.Since(started))
 	default:
-		completed := seen.Container == converge.Exited && seen.Exit == 0 && !seen.Lost && !asked && !seen.Left && !seen.Initializing
+		succeeded := seen.Container == converge.Exited && seen.Exit == 0
+		interrupted := seen.Lost || asked || seen.Left
+		completed := succeeded && !interrupted && !seen.Initializing
 		over = seen.Health.Passed || completed || !start.Wrote()
 	}
 	if over {

@@ -259,7 +259,9 @@ func (w *worker) notify() {
 // keepProbing probes the container's health while it runs and has a check.
 func (w *worker) keepProbing(ctx context.Context) {
 	w.mu.Lock()
-	probe := w.known && w.seen.Container == converge.Running && w.seen.Check != nil && !w.seen.Unhealthy() && !w.seen.Initializing
+	running := w.known && w.seen.Container == converge.Running
+	checkApplies := w.seen.Check != nil && !w.seen.Unhealthy() && !w.seen.Initializing
+	probe := running && checkApplies
 	if !probe || w.unprobe != nil {
 		w.mu.Unlock()
 		if !probe {
