@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/gitswarm/gitswarm/daemon/internal/pressure"
+	"github.com/gitswarm/gitswarm/internal/floatingip"
 	"github.com/gitswarm/gitswarm/internal/security/identity"
 	"github.com/gitswarm/gitswarm/internal/usage"
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
@@ -135,49 +136,26 @@ func (d *daemon) runAgent(ctx context.Context, now membership) error {
 	requests := accesslog.New(d.config.accessDir(), d.config.Log)
 	builder := nodeagent.NewBuilder(containers, links, d.config.Log)
 	history := &usage.Recorder{Bounds: router.Bounds()}
-	resources := &pressure.Monitor{Dir: d.config.DataDir}
 	luck := rand.Float64() // once: RenewAt is asked again and again
 	agent := nodeagent.New(nodeagent.Config{
 		Node: now.node(), Dir: filepath.Join(d.config.DataDir, "agent"), Runtime: containers, Network: links, Router: routes, HTTP: http, Requests: requests, Keys: d.config.hostKeysDir(),
-		Dial: func(ctx context.Context, address string) (net.Conn, error) {
-			if filepath.IsAbs(address) {
-				return new(net.Dialer).DialContext(ctx, "unix", address)
-			}
-			return now.self.Dial(ctx, address, identity.ProtocolWire)
-		},
+		Dial:     now.dialManager,
 		Backups:  filepath.Join(d.config.DataDir, "backups"),
 		DataDir:  d.config.DataDir,
 		Managers: now.place.Managers,
-		Own: func() string {
-			if d.manager() == nil {
-				return ""
-			}
-			return d.config.agentSocket()
-		},
+		Own:      d.localManagerSocket,
 		Papers: func() (role, issuer string) {
 			peer := now.self.Peer()
 			return peer.Role, peer.Issuer
 		},
-		Direct:  now.self.Direct,
-		Upgrade: d.successor.upgrade,
-		Restart: d.restart,
-		Renew:   d.renew,
-		Valid:   func() bool { return now.self.Valid(time.Now()) },
-		RenewAt: func() time.Time { return now.self.RenewAt(time.Now(), luck) },
-		Removed: d.removedBy,
-		Describe: func() swarm.NodeDescription {
-			description := describe(links, d.config.Offer, d.config.Log)
-			now, _ := d.membership() // the machine may have another address by now
-			description.Address, description.DataPath, description.Keys = now.place.Advertise, now.place.dataPath(), links.Keys()
-			description.BusyPorts = slices.DeleteFunc(description.BusyPorts, routes.Holds)
-			description.Repair, description.MTU = links.Repair(), links.OverlayMTU()
-			description.Paths, description.FloatingIP = links.Paths(), floating.Report()
-			description.Builder = builder.Status()
-			description.API = d.apiStatus()
-			description.Health, description.LowSpace = resources.Health()
-			description.Health.ManagerError, description.Health.BuildThrottle = d.managerError(), builder.Throttle()
-			return description
-		},
+		Direct:     now.self.Direct,
+		Upgrade:    d.successor.upgrade,
+		Restart:    d.restart,
+		Renew:      d.renew,
+		Valid:      func() bool { return now.self.Valid(time.Now()) },
+		RenewAt:    func() time.Time { return now.self.RenewAt(time.Now(), luck) },
+		Removed:    d.removedBy,
+		Describe:   d.nodeDescriber(links, routes, floating, builder),
 		Boot:       filepath.Join(d.config.RunDir, instanceFile),
 		Builder:    builder,
 		HostChecks: host,
@@ -225,6 +203,42 @@ func (d *daemon) runAgent(ctx context.Context, now membership) error {
 	}
 	links.Close()
 	return errors.Join(err, containers.Close())
+}
+
+// nodeDescriber returns the function with which the agent describes this node to the managers.
+func (d *daemon) nodeDescriber(
+	links *network.Network, routes *router.Client, floating *floatingip.Client, builder *nodeagent.Builder,
+) func() swarm.NodeDescription {
+	resources := &pressure.Monitor{Dir: d.config.DataDir}
+	return func() swarm.NodeDescription {
+		description := describe(links, d.config.Offer, d.config.Log)
+		now, _ := d.membership() // the machine may have another address by now
+		description.Address, description.DataPath, description.Keys = now.place.Advertise, now.place.dataPath(), links.Keys()
+		description.BusyPorts = slices.DeleteFunc(description.BusyPorts, routes.Holds)
+		description.Repair, description.MTU = links.Repair(), links.OverlayMTU()
+		description.Paths, description.FloatingIP = links.Paths(), floating.Report()
+		description.Builder = builder.Status()
+		description.API = d.apiStatus()
+		description.Health, description.LowSpace = resources.Health()
+		description.Health.ManagerError, description.Health.BuildThrottle = d.managerError(), builder.Throttle()
+		return description
+	}
+}
+
+// dialManager connects the agent to a manager. An absolute path is the socket of this daemon's own manager.
+func (m membership) dialManager(ctx context.Context, address string) (net.Conn, error) {
+	if filepath.IsAbs(address) {
+		return new(net.Dialer).DialContext(ctx, "unix", address)
+	}
+	return m.self.Dial(ctx, address, identity.ProtocolWire)
+}
+
+// localManagerSocket returns the socket of this daemon's own manager, or "" if none is running.
+func (d *daemon) localManagerSocket() string {
+	if d.manager() == nil {
+		return ""
+	}
+	return d.config.agentSocket()
 }
 
 func (d *daemon) setAgent(agent *nodeagent.Agent) {
