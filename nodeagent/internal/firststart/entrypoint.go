@@ -24,12 +24,12 @@ const (
 	// only use the image's client programs never write one.
 	firstFileDelay = 15 * time.Second
 
-	maxProcesses = 32 // that are searched for the entrypoint
+	maxProcesses = 32 // limits the search for the entrypoint
 )
 
-// Started records the container's first process, and stops following what has no visible end. A database's
-// first start ends with its entrypoint, wherever it keeps its data. Any other is followed only if checked
-// says that a health check shows the end, and only in the task's DataDirs.
+// Started records the container's first process, and stops tracking a first start whose end cannot be
+// detected. A database's first start ends with its entrypoint, wherever it keeps its data. Any other is
+// tracked only in the task's DataDirs, and only if checked is set: its health check detects the end.
 func (s *Start) Started(pid int, checked bool) (err error) {
 	s.pid, s.database = pid, hasInitScriptDirectory(pid)
 	s.filling = slices.DeleteFunc(s.filling, func(dir directory) bool {
@@ -45,7 +45,7 @@ func (s *Start) Started(pid int, checked bool) (err error) {
 func hasInitScriptDirectory(pid int) bool {
 	root, err := os.Open(fmt.Sprintf("/proc/%d/root", pid))
 	if err != nil {
-		return false // it has ended already
+		return false // the process has already exited
 	}
 	defer root.Close()
 	dir, err := openDirectory(root, initScripts)
@@ -53,7 +53,7 @@ func hasInitScriptDirectory(pid int) bool {
 }
 
 // Initializing reports whether a database's entrypoint script is creating its data. The argument is how
-// long the container has run. Until the first file is there, any script may be a wrapper that leads to it.
+// long the container has run. Until the first file exists, any script may be a wrapper of the entrypoint.
 func (s *Start) Initializing(age time.Duration) bool {
 	if !s.database || !s.Pending() {
 		return false
@@ -73,7 +73,7 @@ func (s *Start) Initializing(age time.Duration) bool {
 // exited, and neither means that the entrypoint has succeeded.
 func (s *Start) runs(matches func(name string) bool) bool {
 	pids := []string{strconv.Itoa(s.pid)}
-	if s.container.Init { // its arguments name the entrypoint for good
+	if s.container.Init { // the arguments of the init process always name the entrypoint
 		if pids = childrenOf(pids[0]); len(pids) == 0 {
 			return true
 		}
