@@ -18,6 +18,9 @@ const (
 	waitDelayFactor   = 10                    // also wait this many times the duration of the last check, to limit CPU use with thousands of stacks
 	waitFetchInterval = 5 * time.Second       // how often the source is fetched again
 	certificateWait   = time.Minute           // how long a healthy outcome waits for the certificates of new domains
+
+	// firewallWait is the time within which a node checks its firewall again (10 s) and reports the result (2 s).
+	firewallWait = 15 * time.Second
 )
 
 func (s *Server) wait(ctx context.Context, in *waitQuery) (func(context.Context, emitter) error, error) {
@@ -60,7 +63,7 @@ func (s *Server) await(ctx context.Context, goal Goal, emit emitter) (Outcome, e
 
 	var seen status.Progress
 	branches := branchCheck{s, goal, map[swarm.SourceID]bool{}, map[swarm.SourceID]bool{}}
-	last, healthy := "", uint64(0)
+	last, healthy, began := "", uint64(0), time.Now()
 	var orderedSince time.Time
 	for {
 		changed, start := changes.Next(), time.Now()
@@ -86,6 +89,8 @@ func (s *Server) await(ctx context.Context, goal Goal, emit emitter) (Outcome, e
 		switch {
 		case !ok:
 			healthy = 0
+		case outcome.Code != CodeHealthy && time.Since(began) < firewallWait && failsOnlyByFirewall(snap, goal, seen):
+			healthy, pending = 0, []string{"waiting for the nodes to check their firewalls again"} // one may just have been changed
 		case outcome.Code != CodeHealthy:
 			return outcome, nil
 		default:
@@ -117,6 +122,16 @@ func (s *Server) await(ctx context.Context, goal Goal, emit emitter) (Outcome, e
 			return status.TimedOut(outcome, pending), nil
 		}
 	}
+}
+
+// failsOnlyByFirewall reports whether a wait that has failed would not have without the nodes' host findings.
+func failsOnlyByFirewall(snap Snapshot, goal Goal, seen status.Progress) bool {
+	snap.Nodes = slices.Clone(snap.Nodes)
+	for i := range snap.Nodes {
+		snap.Nodes[i].Description.HostFindings = nil
+	}
+	outcome, _, ended := snap.JudgeAll(goal, seen)
+	return !ended || outcome.Code == CodeHealthy
 }
 
 // awaitedHosts returns the domains of the goal's stacks that are about to get a certificate.
