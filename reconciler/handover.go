@@ -15,6 +15,9 @@ type Handovers struct {
 	Receivers      map[string][]string // within the stack, by giver
 	Displaced      []string            // services of a removed stack that stop first, because another stack takes their data
 
+	// Givers has, for a service that takes a domain from another stack, a healthy task that serves the domain so far.
+	Givers map[string]swarm.TaskID
+
 	// SwitchesData means that the rollout gives a writer other data. Once it has rolled back, only a retry
 	// repeats it, because that asks about the rows that were written meanwhile.
 	SwitchesData bool

@@ -113,7 +113,7 @@ func wasSlow(roots []swarm.RootResponse, root swarm.RootResponse) bool {
 	})
 }
 
-// wasMeasured is false for a route that is new or comes from another stack, and for a service that was not running.
+// wasMeasured is false for a route that is new, and for a service that was not running.
 func wasMeasured(roots []swarm.RootResponse, root swarm.RootResponse) bool {
 	return slices.ContainsFunc(roots, func(other swarm.RootResponse) bool { return sameRoot(other, root) })
 }

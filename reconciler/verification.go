@@ -118,11 +118,10 @@ func (s *step) startVerifications() bool {
 		v := swarm.Verification{Service: sv.name}
 		if known := s.verification(sv); known != nil {
 			v = *known
-		} else if t := s.baselineTask(sv); t != nil && s.isRelease() {
-			watch := swarm.ResponseWatch{Service: t.Service.Name(), Key: r.ID, Baseline: true, Task: t.ID}
+		} else if watch := s.baselineWatch(sv); watch.Task != "" && s.isRelease() {
 			result, ok := s.observed(watch)
 			v.Before, complete = swarm.Responses{Visitors: result.Visitors, Roots: result.Roots}, complete && ok
-			if !slices.ContainsFunc(baselines, func(other swarm.ResponseWatch) bool { return other.Task == t.ID }) {
+			if !slices.ContainsFunc(baselines, func(other swarm.ResponseWatch) bool { return other.Task == watch.Task }) {
 				baselines = append(baselines, watch)
 			}
 		}
@@ -134,12 +133,21 @@ func (s *step) startVerifications() bool {
 	return complete
 }
 
+// baselineWatch has no task if nothing has served the service's routes so far.
+func (s *step) baselineWatch(sv *service) swarm.ResponseWatch {
+	watch := swarm.ResponseWatch{Service: sv.name, Key: s.rollout.ID, Baseline: true, Task: s.view.Handovers.Givers[sv.name]}
+	if t := s.baselineTask(sv); t != nil {
+		watch.Service, watch.Task = t.Service.Name(), t.ID
+	}
+	return watch
+}
+
 // isRelease reports whether the rollout can be blamed for errors. A restart or a manual rollback only reports them.
 func (s *step) isRelease() bool {
 	return s.rollout.From.Content != s.rollout.To.Content && !s.isManualRollback(s.previousRollout())
 }
 
-// baselineTask returns a task that has served the service's routes so far, perhaps under another name, or nil.
+// baselineTask returns a task of the stack that has served the service's routes so far, perhaps under another name, or nil.
 func (s *situation) baselineTask(sv *service) *task {
 	if !s.forwards(sv.to) {
 		owner := s.formerWebPortOwner(sv)

@@ -1,6 +1,7 @@
 package dispatcher
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -16,8 +17,9 @@ import (
 // may include routes that the service has already.
 func (s *streams) Observe(ctx context.Context, q observation.Query, attempt int) (sum observation.Report, _ error) {
 	view := s.store.View()
-	endpoint, _ := view.Endpoint(q.Service)
 	task, _ := view.Task(q.Task)
+	q.Service = cmp.Or(task.Service, q.Service) // a baseline may be that of another stack
+	endpoint, _ := view.Endpoint(q.Service)
 	q.Withheld = slices.DeleteFunc(slices.Clone(q.Withheld), func(wanted swarm.Route) bool {
 		return slices.ContainsFunc(endpoint.Routes, func(r swarm.Route) bool { return r.Name == wanted.Name })
 	})

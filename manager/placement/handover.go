@@ -301,16 +301,21 @@ func (h *handovers) wouldReturn(m move) bool {
 }
 
 // runs reports whether a service has a replica that is at least in the given state, and is meant to stay.
-// A task on a lost node keeps its last reported state, which does not count.
 func (h *handovers) runs(id swarm.ServiceID, state swarm.TaskState) bool {
 	for t := range h.view.EachTask(id.Stack()) {
-		stays := t.Status.State.Live() && t.Desired <= swarm.DesiredRun
-		if t.Service != id || t.Run != nil || !stays || t.Status.State < state {
-			continue
-		}
-		if node, known := h.view.Node(t.Node); state == swarm.TaskNew || known && node.State != swarm.NodeDown {
+		if h.isRunning(t, id, state) {
 			return true
 		}
 	}
 	return false
+}
+
+// isRunning is the test of runs for one task. On a lost node, it keeps its last reported state, which does not count.
+func (h *handovers) isRunning(t *swarm.Task, id swarm.ServiceID, state swarm.TaskState) bool {
+	stays := t.Status.State.Live() && t.Desired <= swarm.DesiredRun
+	if t.Service != id || t.Run != nil || !stays || t.Status.State < state {
+		return false
+	}
+	node, known := h.view.Node(t.Node)
+	return state == swarm.TaskNew || known && node.State != swarm.NodeDown
 }

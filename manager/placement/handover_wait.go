@@ -38,6 +38,7 @@ func (p *Placer) Handovers(view *store.View, stack reconciler.View) (result reco
 			result.Receivers[giver.Name] = append(result.Receivers[giver.Name], receiver.Name)
 		}
 	}
+	result.Givers = h.servingGivers(added)
 	givers := h.awaitedGivers(added)
 	waits, displaced := h.awaitedReceivers(dropped, wanted, next)
 	waits, result.Displaced = append(waits, givers...), displaced
@@ -52,6 +53,22 @@ func (p *Placer) Handovers(view *store.View, stack reconciler.View) (result reco
 		result.Postpones = !neededByPeer && !h.replacesStoppedService(next)
 	}
 	return result, h.err
+}
+
+// servingGivers returns reconciler.Handovers.Givers.
+func (h *handovers) servingGivers(added []claim) map[string]swarm.TaskID {
+	givers := make(map[string]swarm.TaskID)
+	for _, m := range h.incoming(added...) {
+		if m.from.route == nil || !h.offered(m) {
+			continue
+		}
+		for t := range h.view.EachTask(m.from.service.Stack()) {
+			if h.isRunning(t, m.from.service, swarm.TaskHealthy) {
+				givers[m.to.service.Name()] = t.ID
+			}
+		}
+	}
+	return givers
 }
 
 // replacesStoppedService reports whether another stack has stopped, or is stopping, a service for this one.

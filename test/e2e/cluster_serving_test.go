@@ -63,7 +63,7 @@ func TestDomainStaysWithItsStackWhileTheNextOneReturnsErrors(t *testing.T) {
 	push(0, site("old", 0, route), site("unused", 0, ""))
 	c.until("the old site serves", func() bool { return c.responsesFrom("old", 20) == 20 })
 
-	expect(t, "a broken receiver", push(2, site("old", 0, ""), site("bad", 1, route)), "returns 500")
+	expect(t, "a broken receiver", push(2, site("old", 0, ""), site("bad", 1, route)), "returns 500, against 200 before the change")
 	if n := c.responsesFrom("old", 20); n != 20 {
 		t.Errorf("the old site served %d of 20 requests", n)
 	}
