@@ -33,7 +33,7 @@ const (
 
 // regression is what is wrong with a service's responses.
 type regression struct {
-	text     string // empty if the rollout may go on; it has no counts, because it is stored whenever it changes
+	text     string // empty if the rollout may continue; it has no counts, because it is stored whenever it changes
 	evidence string // empty until the errors are certain and have outlasted the warm-up
 	warmUp   time.Duration
 }

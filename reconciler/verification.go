@@ -24,7 +24,7 @@ const (
 )
 
 // inheritVerifications returns the baselines for the rollout that follows r. If r has left the stack half
-// changed, what it responds now is no measure.
+// changed, its current responses are not a valid baseline.
 func inheritVerifications(r swarm.Rollout) (inherited []swarm.Verification) {
 	if r.Phase == swarm.PhaseHealthy || r.Phase == swarm.PhaseRolledBack {
 		return nil

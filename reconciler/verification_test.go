@@ -275,7 +275,7 @@ func TestFewFailedRequestsHoldARolloutOnlyBriefly(t *testing.T) {
 	}
 	s.quietAfterFailure = true
 	if r := s.deploy(t, "web port=80 env=bad", time.Hour); r.Phase != swarm.PhaseHealthy || r.Over.Sub(r.Began) > 20*time.Second {
-		t.Errorf("want it to go on once the failures have ended:\n%s", &s.out)
+		t.Errorf("want it to continue once the failures have ended:\n%s", &s.out)
 	}
 }
 

@@ -17,8 +17,8 @@ var codeRequestsFailing = define(Definition{
 })
 
 const (
-	// failingPatience is how long --wait allows for failing requests to end by themselves.
-	failingPatience = 45 * time.Second
+	// failingTimeout is how long --wait allows for failing requests to end by themselves.
+	failingTimeout = 45 * time.Second
 
 	// relatedChange is how shortly before the failures a rollout of another stack must have run to be named.
 	relatedChange = time.Minute
@@ -94,7 +94,7 @@ func (s Snapshot) failsRequests(r swarm.StackRecord, service swarm.Service) (cau
 	if f.Root.Unavailable() { // it may be starting
 		return service.Name + ": " + s.describeFailing(f), lasted >= cmp.Or(service.Deadline, defaultProgressDeadline)
 	}
-	return service.Name + ": " + s.describeFailing(f), lasted >= failingPatience
+	return service.Name + ": " + s.describeFailing(f), lasted >= failingTimeout
 }
 
 // failingRequestProblems has one line for each service whose requests fail.

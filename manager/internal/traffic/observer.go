@@ -142,16 +142,16 @@ func (o *Observer) ask(
 		o.mu.Lock()
 		want, at = w.ResponseWatch, o.now()
 		o.mu.Unlock()
-		window, patience := time.Since(countFrom), silenceTimeout
+		window, limit := time.Since(countFrom), silenceTimeout
 		q := observation.Query{
 			Service: swarm.NewServiceID(stack, want.Service), Task: want.Task, OldTask: want.OldTask, Withheld: want.Routes,
 			Window: window, WarmWindow: min(window, time.Since(began)-want.WarmUp), Timeout: timeout, Baseline: want.Baseline,
 		}
 		if want.Baseline {
-			q.Window, q.WarmWindow, q.Timeout, patience = observation.MaxWindow, 0, baselineTimeout, baselineTimeout
+			q.Window, q.WarmWindow, q.Timeout, limit = observation.MaxWindow, 0, baselineTimeout, baselineTimeout
 		}
 		report, err := o.nodes.Observe(ctx, q, attempt)
-		if err == nil || time.Since(first) >= patience || sleep.For(ctx, retryDelay) != nil {
+		if err == nil || time.Since(first) >= limit || sleep.For(ctx, retryDelay) != nil {
 			return want, at, report
 		}
 	}

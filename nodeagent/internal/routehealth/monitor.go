@@ -1,4 +1,4 @@
-// Package routehealth tells the managers how the routes on one node respond: on request during a rollout, and by
+// Package routehealth reports to the managers how the routes on one node respond: on request during a rollout, and by
 // itself while a route's requests keep failing. It does nothing as long as no request fails, and it does not
 // judge releases.
 package routehealth

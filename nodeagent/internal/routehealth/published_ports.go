@@ -10,8 +10,7 @@ import (
 )
 
 // Most Compose files publish a port instead of declaring a route. Such a port is observed as a route whose
-// visitors are not counted. Nobody has said that it speaks HTTP, so only an HTTP response can show that it is broken,
-// until it has worked.
+// visitors are not counted. It may not speak HTTP, so until it has worked, only an HTTP error counts as a failure.
 
 func portRouteName(port swarm.Port) string { return "port " + strconv.Itoa(int(port.Published)) }
 

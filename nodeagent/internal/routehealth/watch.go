@@ -37,7 +37,7 @@ type watch struct {
 	root       swarm.RootResponse // zero unless it fails
 	requested  time.Time          // when root was last checked
 	requesting bool
-	confirm    bool // the first failure is all that there is to go on
+	confirm    bool // there are too few requests to judge by, so the root must be requested
 }
 
 // update applies the proxy's latest summary, and reports whether the route must still be watched.
