@@ -29,7 +29,7 @@ func TestOnlyMistakesAreRolledBack(t *testing.T) {
 		s := &site{cluster: c, app: applications[0], stack: "wordpress-published", port: "8080"}
 		s.edits = []edit{{"x-gitswarm:\n      http: {host: " + s.domain() + ", port: 80, redirect: false}", `ports: ["8080:80"]`}}
 		s.deploy(t)
-		// Nothing says that a new port speaks HTTP, so --wait does not cover that.
+		// A new port may not speak HTTP, so --wait accepts that it still refuses connections.
 		must(t, lab.Poll(t.Context(), 5*time.Minute, "the installer works", func() bool {
 			code, _ := s.get(t.Context(), 0, "/")
 			return code == http.StatusOK
