@@ -8,6 +8,7 @@ import (
 
 	"github.com/wneessen/go-mail"
 
+	"github.com/gitswarm/gitswarm/internal/util/netutil/retryafter"
 	"github.com/gitswarm/gitswarm/manager/news"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -22,7 +23,19 @@ type delivery struct {
 	// persistent is set if earlier attempts have failed too. An error that should have been temporary
 	// may then be caused by the message.
 	persistent bool
+
+	resume *postponedError // of the previous attempt, or nil
 }
+
+// postponedError means that a Retry-After header has interrupted a substitution. The next attempt
+// continues it, because starting over would only meet the same rejection and the same header.
+type postponedError struct {
+	error
+	rejection     error
+	briefRejected bool
+}
+
+func (e *postponedError) Unwrap() error { return e.error }
 
 // run sends one message. It records in the Raft log which notifications the message contains, and
 // afterwards that they were delivered. It reports whether it has left a part of the batch for the next one.
@@ -43,11 +56,13 @@ func (d delivery) run(ctx context.Context) (split bool, err error) {
 		if limit = len(batch.News) / 2; limit > 0 && d.receiver.Kind == swarm.ReceiverSlack && !fitsChat(m.Text) {
 			continue
 		}
-		if err = d.sendToAll(ctx, m); d.rejectsMessage(err) {
+		if d.resume != nil && limit == 0 {
+			err = d.substitute(ctx, batch, d.resume.rejection, d.resume.briefRejected)
+		} else if err = d.sendToAll(ctx, m); d.rejectsMessage(err) {
 			if limit > 0 {
 				continue
 			}
-			err = d.substitute(ctx, batch, err)
+			err = d.substitute(ctx, batch, err, false)
 		}
 		if err == nil {
 			d.ack(ctx, d.receiver.Name, batch)
@@ -57,10 +72,16 @@ func (d delivery) run(ctx context.Context) (split bool, err error) {
 }
 
 // substitute sends something in place of a single notification that the receiver has rejected.
-func (d delivery) substitute(ctx context.Context, batch swarm.Outbox, rejection error) error {
-	err := d.sendToAll(ctx, briefMessage(d.receiver, batch))
-	if d.rejectsMessage(err) {
+func (d delivery) substitute(ctx context.Context, batch swarm.Outbox, rejection error, briefRejected bool) (err error) {
+	if !briefRejected {
+		err = d.sendToAll(ctx, briefMessage(d.receiver, batch))
+		briefRejected = d.rejectsMessage(err)
+	}
+	if briefRejected {
 		err = d.sendToAll(ctx, rejectionNotice(d.receiver, batch))
+	}
+	if _, busy := errors.AsType[*retryafter.BusyError](err); busy {
+		return &postponedError{err, rejection, briefRejected}
 	}
 	if err != nil {
 		return err

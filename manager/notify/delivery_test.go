@@ -153,7 +153,7 @@ func TestEmailReachesWhomItCan(t *testing.T) {
 				t.Fatal(err)
 			}
 			queueFailures(t, n.Store, "", cmp.Or(tt.stack, "shop"))
-			_, err := delivery{n, r, tt.persistent}.run(t.Context())
+			_, err := delivery{Notifier: n, receiver: r, persistent: tt.persistent}.run(t.Context())
 			got := n.Receivers()[0]
 			if tt.want == "" {
 				if err == nil || got.Waiting != 1 || len(server.messages) > 0 {
@@ -169,4 +169,24 @@ func TestEmailReachesWhomItCan(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAlertRejectedWithRetryAfterBlocksNoOther(t *testing.T) {
+	c := newChat(http.StatusServiceUnavailable, func(body string) bool { return strings.Contains(body, "spam") })
+	c.retryAfter = "60"
+	withLeader(t, &c.fakeWebhook, func(l *leader) {
+		l.subscribe(swarm.Receiver{Name: "ops", Body: textOnly, On: []swarm.NotificationEvent{swarm.NewsFailed}})
+		queueFailures(l.T, l.Store, "", "blog", "spam", "shop", "wiki")
+		l.advance(20 * time.Minute)
+		for _, text := range []string{"stack blog", "stack shop", "stack wiki", "an alert could not be delivered"} {
+			l.want(fmt.Sprintf("messages with %q", text), c.count(text), 1)
+		}
+		l.want("problem", strings.HasPrefix(l.Receivers()[0].Problem, "missed 1 alert: ops.test returned 503"), true)
+		calls := c.calls()
+		for i, call := range calls[:len(calls)-1] {
+			if gap := calls[i+1].at.Sub(call.at); strings.Contains(call.body, "spam") && gap < time.Minute {
+				l.Errorf("request %d came %s after a Retry-After of a minute", i+1, gap)
+			}
+		}
+	})
 }

@@ -73,6 +73,8 @@ type deliveryState struct {
 	lastErr  string      // error of the last failed attempt
 	retryAt  time.Time   // earliest time of the next attempt
 	missed   missedAlerts
+
+	postponed *postponedError // of the last attempt, or nil
 }
 
 func (s *deliveryState) forgetFailures() {
@@ -227,6 +229,9 @@ func (n *Notifier) sendIfDue(ctx context.Context, wg *sync.WaitGroup, r swarm.Re
 	}
 	state.inFlight = true
 	d := delivery{Notifier: n, receiver: r, persistent: state.failures >= failingCount}
+	if len(box.News) > 1 { // a receiver that was merely down would get a needless substitute
+		d.resume = state.postponed
+	}
 	wg.Go(func() { n.deliver(ctx, d, state) })
 	return time.Time{}
 }
@@ -248,6 +253,7 @@ func (n *Notifier) deliver(ctx context.Context, d delivery, state *deliveryState
 	}
 	state.retryAt = now.Add(backoff.Delay(minBackoff, maxBackoff, state.failures))
 	state.recordFailure(now, err)
+	state.postponed, _ = errors.AsType[*postponedError](err)
 	if busy, ok := errors.AsType[*retryafter.BusyError](err); ok {
 		state.retryAt = now.Add(time.Until(busy.Until))
 	}

@@ -27,7 +27,7 @@ type fakeWebhook struct {
 
 	mu          sync.Mutex
 	statusCodes []int         // for the next responses
-	retryAfter  string        // header of those responses
+	retryAfter  string        // header of all responses
 	latency     time.Duration // of the in-memory transport's responses
 	got         []call
 
@@ -53,9 +53,9 @@ func (c *fakeWebhook) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.got = append(c.got, call{time.Now(), r.URL.RequestURI(), r.Header, string(body)})
+	w.Header().Set("Retry-After", c.retryAfter)
 	if len(c.statusCodes) > 0 {
 		w.Header().Set("Location", "/elsewhere")
-		w.Header().Set("Retry-After", c.retryAfter)
 		w.WriteHeader(c.statusCodes[0])
 		c.statusCodes = c.statusCodes[1:]
 	} else if c.judge != nil {
