@@ -103,7 +103,8 @@ func checkPrivileges() Finding {
 	if !hostfeatures.Unprivileged() {
 		return Pass("not in a user namespace")
 	}
-	return Warn("", "an unprivileged container: it cannot build images or mount NFS, caps ulimits, and has no IDs above %d",
+	return Warn("", "an unprivileged container: it cannot build images or mount NFS, caps ulimits, has no IDs above %d, "+
+		"and may not reach its own published ports over IPv6",
 		hostfeatures.MaxGroupID()).causing(swarm.HostUnprivileged)
 }
 

@@ -25,6 +25,14 @@ func Doctor(hostNetNS, prefix string, dataPort uint16, others ...swarm.Port) ([]
 	all, err := Firewall(hostNetNS, prefix, dataPort, others...)
 	return all, errors.Join(err, namespace.Enter(cmp.Or(hostNetNS, ownNamespace), func() error {
 		all = append(all, doctor.BridgeFilter(), examineFrames(), examineBalancing(), doctor.ConnectionTracking(), doctor.SCTP())
+		if refusesHeaderWrites() {
+			all = append(all, doctor.Finding{
+				Name: "header writes",
+				Text: "the kernel refuses them in an unprivileged container, so this node cannot hold a floating IP, " +
+					"or reach its own replicas through [::1] or another node's IPv6 address",
+				Remedy: "connect to 127.0.0.1 or to the service's name, or run the node in a VM",
+			})
+		}
 		return nil
 	}))
 }

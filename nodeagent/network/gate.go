@@ -182,8 +182,13 @@ func (n *Network) setGateLinks() error {
 	return n.kernel.apply("", slices.Concat(diffLink(out, n.want.host.Links[out], have), diffLink(in, n.want.host.Links[in], have), newRoutes(want, have)))
 }
 
-// tryGate reports whether the kernel can duplicate packets, by trying it in a new namespace.
+// tryGate reports whether the kernel can duplicate packets.
 func tryGate() error {
+	return tryRule(func(f family) rule { return newRule(duplicate(f.gateHop())) })
+}
+
+// tryRule loads a rule for each family in a new namespace.
+func tryRule(of func(family) rule) error {
 	return namespace.OnThread(func() error {
 		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 			return err
@@ -192,7 +197,7 @@ func tryGate() error {
 		var changes []change
 		for _, f := range []family{ip4, ip6} {
 			t := newTable()
-			t.Chains["try"] = chain{Rules: []rule{newRule(duplicate(f.gateHop()))}}
+			t.Chains["try"] = chain{Rules: []rule{of(f)}}
 			changes = append(changes, diffTable(k.names.tableOf(f), t, nil)...)
 		}
 		return k.apply("", changes)

@@ -74,6 +74,8 @@ type Network struct {
 	byTables  error              // why containers' tables lead to replicas, and not their sockets; nil if these do
 	frameless bool               // the kernel can't check what containers send
 
+	noHeaderWrites bool // see refusesHeaderWrites
+
 	mu     sync.Mutex // held by Set, Check, Close and Destroy
 	last   Config
 	want   layout
@@ -165,6 +167,7 @@ func Open(ctx context.Context, o Options) (_ *Network, err error) {
 	if n.options.MTU == 0 {
 		n.options.MTU = k.defaultMTU()
 	}
+	n.noHeaderWrites = refusesHeaderWrites()
 	err = tryFrames()
 	if n.frameless = errors.Is(err, unix.ENOENT) || errors.Is(err, unix.EOPNOTSUPP); n.frameless {
 		n.log.Warn("containers can spoof each other's addresses: the kernel lacks CONFIG_NF_TABLES_BRIDGE", "err", err)
@@ -248,6 +251,9 @@ func (n *Network) set(ctx context.Context, cfg Config) (Reached, error) {
 	n.fits = g.room(n.options.MTU, host)
 	if n.frameless {
 		n.want.host.Frames = nil
+	}
+	if n.noHeaderWrites {
+		n.want.host.omitHeaderWrites()
 	}
 	n.upward.Use(cfg.Upstream)
 	reached := Reached{Endpoints: map[swarm.TaskID]EndpointState{}, Conflicts: slices.Concat(n.want.conflicts, withheld)}

@@ -24,7 +24,7 @@ func Firewall(prefix string, dataPort uint16, ports []swarm.Port) ([]Finding, er
 	var all []Finding
 	if len(rules) > 0 {
 		h := readHost(prefix, rules)
-		all = h.containerTraffic()
+		all = append(h.containerTraffic(), h.sourceZones()...)
 		if dataPort != 0 {
 			for _, f := range h.port(swarm.Port{Published: dataPort, Protocol: swarm.UDP}, firewall.Untracked) { // see the chain "guard"
 				f.Outage = false // the nodes may fall back to WireGuard; their probes report it if they cannot
@@ -56,6 +56,7 @@ type host struct {
 	unfiltered  []string // except for these, such as "tcp . 8080"
 	containers6 bool     // containers use IPv6
 	nodes6      bool     // the nodes reach each other over IPv6
+	meshInZones bool     // firewalld sees the client's address in connections that the routing mesh brings
 }
 
 func readHost(prefix string, rules firewall.Ruleset) host {
@@ -72,6 +73,7 @@ func readHost(prefix string, rules firewall.Ruleset) host {
 		containers6: has(nftables.TableFamilyIPv6, "forward") && readProc("net/ipv6/conf/all/forwarding") == "1",
 		nodes6:      has(nftables.TableFamilyIPv6, "guard"),
 	}
+	h.meshInZones = h.gated && has(nftables.TableFamilyIPv4, "toward") && !has(nftables.TableFamilyIPv4, "gate_mesh")
 	elements, _ := conn.GetSetElements(&nftables.Set{Table: table(nftables.TableFamilyIPv4), Name: "unfiltered"}) // missing unless gated
 	for _, e := range elements {
 		if port, err := nft.Decode([]string{nft.TypeProto, nft.TypePort}, e.Key); err == nil {
@@ -112,6 +114,32 @@ func (h host) containerTraffic() (all []Finding) {
 		}
 	}
 	return all
+}
+
+// sourceZones reports a firewalld zone that rejects its clients' connections from the routing mesh. A node
+// hides those clients from firewalld, unless its kernel refuses header writes.
+func (h host) sourceZones() []Finding {
+	for _, c := range h.rules {
+		if !h.meshInZones || !c.Firewalld() || c.Hook != firewall.Forward || c.Family == nftables.TableFamilyIPv6 && !h.containers6 {
+			continue
+		}
+		p := firewall.Packet{
+			IPv6: c.Family == nftables.TableFamilyIPv6, In: h.prefix + "mesh", Out: h.prefix + "b0", Prefix: h.prefix,
+			Protocol: nft.Protocols["tcp"], Port: 443,
+		}
+		for _, chain := range c.Evaluate(p).Chains {
+			zone, _ := strings.CutPrefix(chain, "filter_FWD_")
+			if zone == chain || strings.Contains(zone, "_") || slices.Contains([]string{"trusted", "block", "drop"}, zone) || !c.Admits(h.prefix) {
+				continue
+			}
+			return []Finding{{
+				Name: chainName(c), Code: CodeForwardDropped, Outage: true,
+				Text:   "in an unprivileged container, the sources of firewalld's zone " + zone + " cannot reach this node's replicas through other nodes",
+				Remedy: "replace the zone's sources with rich rules, or run the node in a VM",
+			}}
+		}
+	}
+	return nil
 }
 
 // port returns at most one finding about a port.
