@@ -33,6 +33,9 @@ func (a *Agent) serveBackup(ctx context.Context, up wire.Attached, request swarm
 		}
 		return send(swarm.VolumeFrame{Size: size, Digest: from.digest})
 	case swarm.MeasureBackups:
+		if err := a.checkFirstStart(request.Volume); err != nil {
+			return err
+		}
 		free, err := files.Available()
 		if err != nil {
 			return err

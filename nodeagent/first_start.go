@@ -2,6 +2,7 @@ package nodeagent
 
 import (
 	"context"
+	"fmt"
 	"net/netip"
 	"slices"
 	"time"
@@ -43,6 +44,18 @@ func (w *worker) openFirstStart(ctx context.Context, open func(firststart.Contai
 		w.agent.log.Warn("failed to record a first start; an interruption would go unnoticed", "task", w.id, "err", err)
 	}
 	return start
+}
+
+// checkFirstStart returns an error if a volume's data is not fit for a backup. The ID may be empty.
+func (a *Agent) checkFirstStart(id swarm.VolumeID) error {
+	if id == "" || a.runtime.copies == nil {
+		return nil
+	}
+	dir, err := a.runtime.copies.VolumePath(id)
+	if err == nil && firststart.Unfinished(dir) {
+		err = fmt.Errorf("the first start on volume %s is still running or was cut short, so its data may be incomplete; see `gitswarm status`", id.Shown())
+	}
+	return err
 }
 
 func (a *Agent) runsContainer(id swarm.TaskID) bool {

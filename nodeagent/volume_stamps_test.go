@@ -4,11 +4,15 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/gitswarm/gitswarm/internal/testhook"
+	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -108,12 +112,35 @@ func TestUnrecordedStampEndsWithItsVolume(t *testing.T) {
 	}
 }
 
+func TestNodeRefusesABackupOfAnUnfinishedFirstStart(t *testing.T) {
+	bubble(t, func(n *node) {
+		v := stampNewVolume(n)
+		measure := func(stream swarm.TaskID) string {
+			n.manager.send(wire.FromManager{Open: &wire.Open{
+				Stream: string(stream), Backup: &swarm.BackupRequest{Volume: v.assigned.ID, Task: swarm.MeasureBackups},
+			}})
+			synctest.Wait()
+			return n.manager.latest().state(stream)
+		}
+		if got := measure("before"); strings.Contains(got, "first start") {
+			n.t.Errorf("without a mark: %s", got)
+		}
+		if err := unix.Setxattr(filepath.Join(v.path, "_data"), "user.gitswarm.first-start", []byte("{}"), 0); err != nil {
+			n.t.Skip(err)
+		}
+		if got := measure("after"); !strings.Contains(got, "first start on volume shop/data") {
+			n.t.Errorf("with a mark: %s", got)
+		}
+	})
+}
+
 // volumeDisk is the part of the runtime's volume store that handles stamps.
 type volumeDisk interface {
 	CreateVolume(swarm.VolumeID) (string, error)
 	StampVolume(swarm.AssignedVolume) (swarm.VolumeCopy, bool, error)
 	ReportVolumes() (swarm.VolumeReport, error)
 	StandbyDir() string
+	VolumePath(swarm.VolumeID) (string, error)
 }
 
 func openVolumeDisk(n *node) volumeDisk {
@@ -138,3 +165,5 @@ func (c volumeDiskCopies) StampVolume(want swarm.AssignedVolume) (swarm.VolumeCo
 func (c volumeDiskCopies) ReportVolumes() (swarm.VolumeReport, error) { return c.disk.ReportVolumes() }
 
 func (c volumeDiskCopies) StandbyDir() string { return c.disk.StandbyDir() }
+
+func (c volumeDiskCopies) VolumePath(id swarm.VolumeID) (string, error) { return c.disk.VolumePath(id) }

@@ -2,6 +2,7 @@ package volumebackup
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"time"
 
@@ -223,6 +224,25 @@ func TestIncompleteDataIsNotBackedUpUntilItIsAccepted(t *testing.T) {
 				c.advance(minHealthyTime + scheduleInterval)
 				c.want("problem of the next backup", c.lastBackup().Problem, "")
 			})
+		})
+	}
+}
+
+func TestUnfinishedFirstStartIsNeitherStoppedNorBackedUp(t *testing.T) {
+	for _, importing := range []bool{true, false} {
+		inCluster(t, archives(), func(c *cluster) {
+			c.stopTasks()
+			if importing {
+				c.startTask("n1", func(task *swarm.Task) { task.Status = swarm.TaskStatus{State: swarm.TaskStarting} })
+			}
+			c.fail(string(swarm.MeasureBackups), errors.New("the first start has not finished"))
+			_, err := c.Begin(c.Context(), "shop/data", "ana")
+			c.want("error", err, nil)
+			c.advance(time.Second)
+			c.wantFailed(c.lastBackup(), "the first start has not finished")
+			for _, task := range c.Store.View().Tasks("shop") {
+				c.want("desired state", task.Desired, swarm.DesiredRun)
+			}
 		})
 	}
 }

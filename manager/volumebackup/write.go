@@ -22,6 +22,11 @@ const (
 // write takes a backup and stores it. It fills in the record's location, size and digests.
 func (t *term) write(ctx context.Context, backup *swarm.Backup, s target, task swarm.TaskID) error {
 	if backup.Files {
+		if task == "" {
+			if err := t.checkFirstStart(ctx, *backup); err != nil {
+				return err
+			}
+		}
 		return t.writeFrom(ctx, backup, nil, s.policy)
 	}
 	if task == "" {
@@ -43,6 +48,16 @@ func (t *term) write(ctx context.Context, backup *swarm.Backup, s target, task s
 	dump := &swarm.ExecRequest{Task: task, Args: s.policy.Command, Env: env, Whole: true}
 	backup.Warning = t.dumpWarning(ctx, s.policy.Type, *dump)
 	return t.writeFrom(ctx, backup, dump, s.policy)
+}
+
+// checkFirstStart asks the node about a volume that no healthy replica vouches for, before anything is
+// stopped. A node refuses to measure for a volume whose first start is unfinished. Earlier releases
+// ignore the volume, whereas a request of its own would fail on them.
+func (t *term) checkFirstStart(ctx context.Context, backup swarm.Backup) error {
+	if node, _ := t.Store.View().Node(backup.From); node.Description.Level < swarm.RecoveryLevel {
+		return nil
+	}
+	return t.Nodes.ServeBackup(ctx, backup.From, swarm.BackupRequest{Volume: backup.Volume, Task: swarm.MeasureBackups})
 }
 
 // writeFrom stores a backup on its target. Without a target, or during an outage, it stores the

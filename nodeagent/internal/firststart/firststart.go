@@ -15,6 +15,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -27,6 +28,7 @@ const (
 	attribute       = "user.gitswarm.first-start"
 	maxMarkSize     = 1024
 	maxEmptyEntries = 100 // a directory with more entries than this holds data, even if none is a file
+	maxMarkDepth    = 4   // levels below a volume's directory; PostgreSQL 18 has _data/18/docker
 )
 
 // mark is the value of the attribute.
@@ -121,6 +123,25 @@ func examine(c Container, sort func(*Start, directory) (keep bool, err error)) (
 		}
 	}
 	return s, errors.Join(errs...)
+}
+
+// Unfinished reports whether a directory in a tree has a first start that is running or was cut short.
+// Directories that cannot be read count as unmarked.
+func Unfinished(root string) (found bool) {
+	_ = filepath.WalkDir(root, func(name string, entry fs.DirEntry, err error) error { // the function returns no error
+		if err != nil || !entry.IsDir() {
+			return nil
+		}
+		if _, err := unix.Lgetxattr(name, attribute, nil); err == nil {
+			found = true
+			return fs.SkipAll
+		}
+		if strings.Count(strings.TrimPrefix(name, root), "/") >= maxMarkDepth {
+			return fs.SkipDir
+		}
+		return nil
+	})
+	return found
 }
 
 // dataPaths returns the task's DataDirs, the mounts below them, and Others.

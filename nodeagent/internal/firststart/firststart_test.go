@@ -58,7 +58,14 @@ func TestFinishedFirstStartLeavesNoMark(t *testing.T) {
 	d := newData(t)
 	d.open(Begin, "a", 0, true, false)
 	d.write()
+	volume := filepath.Dir(d.dir)
+	if !Unfinished(volume) {
+		t.Error("a running first start counts as finished")
+	}
 	d.must(d.open(Resume, "a", 0, true, false).Finish())
+	if Unfinished(volume) {
+		t.Error("a finished first start counts as unfinished")
+	}
 	d.open(Begin, "b", 0, false, false)
 }
 
