@@ -90,6 +90,23 @@ func TestUnpackedFilesDoNotInheritTheHostsACL(t *testing.T) {
 	}
 }
 
+func TestCopyIsVerifiedOnAHostThatLabelsEveryFile(t *testing.T) {
+	dir := sampleVolume(t)
+	_, unlabeled := packed(t, dir)
+	if _, err := unix.Getxattr(dir, "security.selinux", nil); err == nil {
+		t.Skip("this host labels the original too")
+	}
+	if err := unix.Setxattr(dir, "security.selinux", []byte("system_u:object_r:var_lib_t:s0"), 0); err != nil {
+		t.Skip(err)
+	}
+	_, labeled := packed(t, dir)
+	for _, want := range []archive.Sum{unlabeled, labeled} {
+		if got, err := archive.SumLike(t.Context(), dir, want.Digest, nil); err != nil || got != want {
+			t.Errorf("got %+v (%v), want %+v", got, err, want)
+		}
+	}
+}
+
 func TestDigestDetectsEveryChange(t *testing.T) {
 	for name, change := range map[string]func(dir string) error{
 		"content": func(dir string) error {

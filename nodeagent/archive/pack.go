@@ -41,12 +41,21 @@ func SumOf(ctx context.Context, dir string, read func(bytes int64)) (Sum, error)
 }
 
 // SumLike returns the Sum of dir in the form of another digest, so that the two can be compared
-// even if the file systems keep different holes.
+// even if the file systems keep different holes, or if SELinux has labeled a copy of unlabeled files.
 func SumLike(ctx context.Context, dir string, like swarm.Digest, read func(bytes int64)) (Sum, error) {
 	p := packer{sum: newHasher(), fixedForm: true, read: read}
 	_, _ = fmt.Sscanf(string(like), sparseDigestPrefix, &p.sum.sparseFrom) // stays 0 without the prefix
-	return p.pack(ctx, dir)
+	sum, err := p.pack(ctx, dir)
+	if err != nil || sum.Digest == like || !p.labeled {
+		return sum, err
+	}
+	again := packer{sum: newHasher(), fixedForm: true, omitLabels: true}
+	again.sum.sparseFrom = p.sum.sparseFrom
+	return again.pack(ctx, dir)
 }
+
+// recordLabel holds a file's SELinux label. A host with SELinux gives every file one, and lets nobody remove it.
+const recordLabel = recordXattrPrefix + "security.selinux"
 
 type packer struct {
 	ctx       context.Context
@@ -58,6 +67,9 @@ type packer struct {
 	links     tree.Links
 	read      func(int64)
 	buf       []byte
+
+	labeled    bool // a file so far has an SELinux label
+	omitLabels bool
 }
 
 func (p *packer) pack(ctx context.Context, dir string) (Sum, error) {
@@ -83,6 +95,10 @@ func (p *packer) add(e entry) error {
 	var err error
 	if header.PAXRecords, err = readXattrs(e); err != nil {
 		return err
+	}
+	p.labeled = p.labeled || header.PAXRecords[recordLabel] != ""
+	if p.omitLabels {
+		delete(header.PAXRecords, recordLabel)
 	}
 	switch e.kind() {
 	case unix.S_IFREG:
