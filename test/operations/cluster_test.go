@@ -61,7 +61,7 @@ type result struct {
 func (r result) text() string { return r.stdout + r.stderr }
 
 // versions are what the images come in. The tag "moving" refers to one of them.
-var versions = []string{"1", "2", "3", "bad"}
+var versions = []string{"1", "2", "3", "bad", "500"}
 
 // imageNames are the kinds of services: stateless, a database, and a database with replicas.
 var imageNames = []string{"app", "db", "member"}
@@ -100,6 +100,9 @@ func (c container) identity() string { return c.perReplica(c.env["IDENTITY"]) }
 func (c container) files() string    { return c.perReplica(c.volume) }
 func (c container) isMember() bool   { return c.env["ROLE"] == "member" }
 func (c container) stack() string    { return stackOf(c.service()) }
+
+// returns500 reports whether the container is a web server that passes its health check, and fails every request.
+func (c container) returns500() bool { return c.env["WEB"] != "" && c.env["VERSION"] == "500" }
 
 // perReplica appends "#SLOT" to a name if each replica of the service has its own data.
 func (c container) perReplica(name string) string {

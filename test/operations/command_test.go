@@ -101,6 +101,9 @@ func (w *world) run(in invocation) *command {
 	if slices.Contains(readOnly, c.name) {
 		return c
 	}
+	if c.has("--wait") && c.exit == 0 && !c.is("stop") {
+		w.checkAwaited(c.stack())
+	}
 	w.last = c
 	w.noteConfirmation(c)
 	if after := followUps[c.name]; after != nil {
@@ -131,6 +134,9 @@ func (w *world) checkEffect(c *command) {
 func (w *world) waitTimeout() string {
 	if strings.Contains(w.inputsOfAll(), "canary") {
 		return w.pace.degraded.String()
+	}
+	if strings.Contains(w.inputsOfAll(), "tag:500") {
+		return (3 * w.pace.busy).String() // outlasts the warm-up
 	}
 	return w.pace.busy.String()
 }

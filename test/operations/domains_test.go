@@ -2,8 +2,10 @@ package operations
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 )
@@ -13,6 +15,14 @@ const (
 	visitInterval = 100 * time.Millisecond
 	queueTimeout  = 200 * time.Millisecond // shorter than the start of a web service, so that the proxy hides no gap
 )
+
+// serverError is the response 500 from a service.
+type serverError struct {
+	service string
+	partial bool // other replicas of the service work
+}
+
+func (e serverError) Error() string { return "500 from " + e.service }
 
 // visitor is a client that keeps requesting domains, from each node in turn.
 type visitor struct {
@@ -45,7 +55,9 @@ func (v *visitor) visit(c cluster, node string) {
 		if v.failures[domain] != nil {
 			continue
 		}
-		if _, err := c.request(node, domain); err != nil {
+		_, err := c.request(node, domain)
+		// While the old replicas serve, the new ones get a share of the requests, by which they are judged.
+		if response, _ := errors.AsType[serverError](err); err != nil && !response.partial {
 			v.failures[domain] = fmt.Errorf("at %s on %s: %w", time.Now().Format("04:05.0"), node, err)
 		}
 	}
@@ -93,6 +105,7 @@ func (w *world) checkDomains() {
 	for _, domain := range sortedKeys(w.visitor.served) {
 		w.checkRequests(domain, w.visitor.served[domain])
 	}
+	w.checkErrors()
 	served, domains := map[string]string{}, w.git.domains()
 	for _, domain := range sortedKeys(domains) {
 		got, err := "", error(nil)
@@ -127,6 +140,52 @@ func (w *world) checkRequests(domain, service string) {
 		skipIf(w.overlap != nil, "another command ran meanwhile"), w.skipUnlessPlaceable(),
 	) && w.visitor.failures[domain] != nil {
 		w.fail("requests", "%s served %s, and a request failed %v", service, domain, w.visitor.failures[domain])
+	}
+}
+
+// failingDomains returns the service of each domain that responds with 500.
+func (w *world) failingDomains() map[string]string {
+	failing := map[string]string{}
+	for _, commit := range w.commits {
+		for domain := range commit.domains() {
+			_, err := w.answer(domain)
+			if response, is := errors.AsType[serverError](err); is {
+				failing[domain] = response.service
+			}
+		}
+	}
+	return failing
+}
+
+// checkErrors verifies that a release that responds with 500 is not called healthy, and keeps no domain that worked.
+func (w *world) checkErrors() {
+	if !slices.ContainsFunc(slices.Concat(w.before.running, w.running), container.returns500) && !strings.Contains(w.inputsOfAll(), "tag:500") {
+		return
+	}
+	failing := w.failingDomains()
+	w.applies("errors")
+	for _, domain := range sortedKeys(failing) {
+		if stack := stackOf(failing[domain]); w.atRest(stack) {
+			w.fail("errors", "%s is shown as healthy, but %s returns 500", stack, domain)
+		}
+	}
+	for _, domain := range sortedKeys(w.visitor.served) {
+		if w.applies("errors rolled back", skipIf(w.label == "rollback", "the user chose the revision")) && failing[domain] != "" {
+			w.fail("errors rolled back", "%s served %s, and now %s returns 500", w.visitor.served[domain], domain, failing[domain])
+		}
+	}
+}
+
+// checkAwaited verifies, at the moment at which --wait has exited with 0, that no domain of a stack returns 500.
+func (w *world) checkAwaited(stack string) {
+	if !slices.ContainsFunc(w.cluster.containers(), container.returns500) {
+		return
+	}
+	w.applies("errors")
+	for domain, service := range w.failingDomains() {
+		if stackOf(service) == stack {
+			w.fail("errors", "--wait exited with 0, but %s returns 500 from %s", domain, service)
+		}
 	}
 }
 

@@ -34,6 +34,22 @@ var deliveryOperations = []operation{
 	{1, withGit, hurry + "commit rename {site} renamed{n}\ncommit {revert|readme 0}"},
 }
 
+// errorOperations release a web service that is healthy, but responds with 500.
+var errorOperations = []operation{
+	{3, withGit, "{commit|deploy} set {site} tag=500"},
+	{2, withGit, "commit set {site} tag=500\ngitswarm {retry|rollback|restart} {site-stack} --wait"},
+	{2, withGit, "edit set {=site} tag=500\n{commit|deploy} rename {=site} renamed{n}"},
+	{2, withGit, "edit set {=site} tag=500\n{commit|deploy} move {=site} {other-stack}"},
+	{1, withGit, "edit set {site} tag=500\ncommit rename {site-stack} stack{n}"},
+	{1, withGit, "edit set {site} tag=500\ncommit rename {site-stack} stack{n} was"},
+	{3, withGit, "edit add {=other-stack}/app{n} web tag=500\n{commit|deploy} domain {=other-stack}/app{n} www"},
+	{1, withGit, "edit set {=web} tag=500\ncommit domain {=web} www"},
+	{2, withGit, "gitswarm stop {=site-stack} --wait\ncommit set {site} tag=500\ngitswarm start {=site-stack} --wait"},
+	{2, withGit, "commit set {site} tagvar\ngitswarm var set {site-stack} TAG=500 --wait"},
+	{2, withGit, "hurry {1s|20s} commit set {site} tag=500\ncommit {revert|readme 0}"},
+	{3, withGit, "commit set {site} tag={version}"},
+}
+
 // leaderOperations change the leader of three managers, mostly in the middle of a change.
 var leaderOperations = []operation{
 	{2, withGit, "restart-daemon LEADER {1s|8s}"},
@@ -77,6 +93,11 @@ func (g *generator) chooseDelivery() {
 	}
 	for _, op := range leaderOperations {
 		if g.managers > 1 {
+			g.enabled = append(g.enabled, slices.Repeat([]operation{op}, 4*op.weight)...)
+		}
+	}
+	if g.forge != nil && g.cluster.hasFeature("500") && g.chance(50) {
+		for _, op := range errorOperations {
 			g.enabled = append(g.enabled, slices.Repeat([]operation{op}, 4*op.weight)...)
 		}
 	}

@@ -382,7 +382,7 @@ func (g *generator) value(kind string) string {
 		list = sortedKeys(g.data.aside)
 	case "volume", "backed-up":
 		list = slices.DeleteFunc(g.volumes(), func(string) bool { return kind == "backed-up" && len(g.data.backups) == 0 })
-	case "service", "db", "released", "tagged-stack", "location", "renamed-volume", "owned-volume", "web", "site":
+	case "service", "db", "released", "tagged-stack", "location", "renamed-volume", "owned-volume", "web", "site", "site-stack":
 		list = g.fromServices(kind)
 	case "replicated", "member", "copy", "move", "member-volume", "crowded":
 		list = g.fromReplicas(kind)
@@ -400,6 +400,8 @@ func (g *generator) fromServices(kind string) (list []string) {
 			list = append(list, name)
 		case kind == "web" && s.has("web"), kind == "site" && s.has("domain"):
 			list = append(list, name)
+		case kind == "site-stack" && s.has("domain"):
+			list = append(list, stackOf(name))
 		case kind == "released" && !g.tree.listed && g.inputs(g.tree, stackOf(name)) == g.inputs(g.git, stackOf(name)):
 			list = append(list, name+"=REGISTRY/"+s["image"])
 		case kind == "owned-volume" && s.ownsVolume() && s["image"] == "db":

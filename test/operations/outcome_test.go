@@ -39,7 +39,9 @@ type push struct {
 // differsFrom reports whether a stack's containers must show that it has changed. A tag that is the default
 // of a variable may or may not apply, so moving a tag into such a default, or out of it, proves no change.
 func (st stack) differsFrom(other stack) bool {
-	breaks := func(s, other service) bool { return !s.has("tagvar") && s["tag"] == "bad" && other["tag"] != "bad" }
+	breaks := func(s, other service) bool {
+		return !s.has("tagvar") && (s["tag"] == "bad" || s["tag"] == "500") && other["tag"] != s["tag"]
+	}
 	return !maps.EqualFunc(st.services, other.services, func(a, b service) bool {
 		return a["level"] == b["level"] && !breaks(a, b) && !breaks(b, a)
 	})
@@ -108,6 +110,7 @@ func (w *world) checkPipeline(p *push) {
 	now := observation{running: w.cluster.containers()}
 	w.get("/v1/status", &now.status)
 	for _, stack := range w.stacksOf(p) {
+		w.checkAwaited(stack)
 		services := p.to.deployed()[stack].services
 		for _, name := range sortedKeys(services) {
 			id, level := stack+"/"+name, services[name]["level"]
@@ -162,6 +165,9 @@ func (w *world) checkExitCode(p *push, exit int) {
 	switch {
 	case exit == exitHealthy:
 		for _, stack := range w.stacksOf(p) {
+			if w.isUndisturbed(stack) {
+				w.checkAwaited(stack)
+			}
 			difference := w.difference(p.to, stack)
 			if w.applies("wait", w.skipInOutage(), w.skipUnlessPlaceable(),
 				skipIf(!w.isUndisturbed(stack), "a command has changed the stack")) && difference != "" {

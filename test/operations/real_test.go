@@ -283,6 +283,8 @@ func (c *realCluster) hasFeature(name string) bool {
 	case "build":
 		_, err := os.Stat(c.Bin + "-builder")
 		return err == nil
+	case "500": // mainScript serves only a static file
+		return false
 	case "source", "directory":
 		return strings.Contains(c.probe("up", "up", "--help").stdout, "--env-file")
 	case "volume was":

@@ -12,7 +12,7 @@ import (
 //
 //	id      the name that it was created with, which identifies it across renames and moves
 //	image   app, db or member; a db writes to its volume, and each replica of a member to its own
-//	tag     a version, "bad" (exits at once) or "moving"
+//	tag     a version, "bad" (exits at once), "500" (a web service fails every request) or "moving"
 //	level   an environment variable that harmless commits change
 //	volume  NAME, STACK/NAME for another stack's volume, /PATH for a host directory, or ./PATH
 //	rival   another database has the volume

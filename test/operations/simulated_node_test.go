@@ -18,6 +18,7 @@ import (
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/nodeagent"
 	"github.com/gitswarm/gitswarm/nodeagent/agenttest"
+	"github.com/gitswarm/gitswarm/nodeagent/router"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -55,6 +56,7 @@ func newSimulatedNode(c *simulatedCluster, name string) *simulatedNode {
 		cluster: c, images: c.images, name: name, dir: filepath.Join(c.dir, name), booted: time.Now(),
 		created: map[swarm.TaskID]container{}, leases: map[swarm.TaskID]*time.Timer{},
 	}
+	n.proxy.cluster, n.proxy.failed = c, make(chan []swarm.ServiceID, 1)
 	n.Runtime = agenttest.NewRuntimeFor(100)
 	n.Behave = n.behave
 	n.volumeStore = newVolumeStore(n.dir, n.List)
@@ -67,8 +69,9 @@ func (n *simulatedNode) start() {
 	builder := newBuilder(n.build)
 	agent := nodeagent.New(nodeagent.Config{
 		Node: swarm.NodeID(n.name), Dir: filepath.Join(n.dir, "agent"), Backups: filepath.Join(n.dir, "backups"), Boot: filepath.Join(n.dir, "boot"),
-		Runtime: n, Network: &agenttest.Network{}, Builder: builder, Managers: n.cluster.managers, Upstream: []string{"192.0.2.1"}, Log: logger(n.name),
-		Router: &n.proxy, Keys: filepath.Join(n.dir, "proxy"), Dial: n.cluster.dialWire,
+		Runtime: n, Builder: builder, Managers: n.cluster.managers, Upstream: []string{"192.0.2.1"}, Log: logger(n.name),
+		Network: &agenttest.Network{OnSet: n.proxy.setNetwork}, Router: asRouter(&n.proxy, (*router.Client).Outcomes),
+		Keys: filepath.Join(n.dir, "proxy"), Dial: n.cluster.dialWire,
 		HTTP:   nodeagent.HTTP{Plain: []netip.AddrPort{netip.AddrPortFrom(netip.IPv4Unspecified(), 80)}},
 		Nearby: func(context.Context, string, *wire.Discovered) error { return nil },
 		Describe: func() swarm.NodeDescription {

@@ -1,19 +1,81 @@
 package operations
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"net/netip"
 	"slices"
 	"sync/atomic"
 	"time"
 
+	"github.com/gitswarm/gitswarm/nodeagent"
+	"github.com/gitswarm/gitswarm/nodeagent/network"
 	"github.com/gitswarm/gitswarm/nodeagent/router"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // simulatedProxy keeps the routing table that its agent gave it. Like the real one, it outlives the daemon.
-type simulatedProxy struct{ table atomic.Pointer[router.Table] }
+type simulatedProxy struct {
+	cluster *simulatedCluster
+	table   atomic.Pointer[router.Table]
+	network atomic.Pointer[network.Config]
+	failed  chan []swarm.ServiceID
+}
+
+// withoutSamples adds the method Outcomes to a proxy. It counts no requests, so releases are judged by their roots.
+// Summary is internal to the agent, and must be inferred from the real proxy's method.
+type withoutSamples[Summary any] struct{ *simulatedProxy }
+
+func (withoutSamples[Summary]) Outcomes(swarm.ServiceID, time.Duration) ([]Summary, error) {
+	return nil, nil
+}
+
+func asRouter[Summary any](p *simulatedProxy, _ func(*router.Client, swarm.ServiceID, time.Duration) ([]Summary, error)) nodeagent.Router {
+	return withoutSamples[Summary]{p}
+}
+
+func (p *simulatedProxy) Failed() <-chan []swarm.ServiceID { return p.failed }
+
+func (p *simulatedProxy) setNetwork(config network.Config) { p.network.Store(&config) }
+
+// RequestRoot asks the replica that the node's network has at an address.
+func (p *simulatedProxy) RequestRoot(_ context.Context, route swarm.Route, address string, port swarm.RoutePort) (swarm.RootResponse, bool) {
+	if len(route.Rule.Hosts()) == 0 || route.Rule.Hosts()[0] == "localhost" { // nothing listens on the published ports
+		return swarm.RootResponse{}, false
+	}
+	var tasks []swarm.TaskID
+	for _, service := range p.network.Load().Services {
+		for _, b := range slices.Concat(service.Backends, service.Others) {
+			numbered := service.NumberedPorts(b)
+			if network.RoutedAddress(b, slices.Index(numbered[:], port.Port)).String() == address {
+				tasks = append(tasks, b.Task)
+			}
+		}
+	}
+	root := swarm.RootResponse{Route: route.Name, URL: route.Rule.Hosts()[0] + "/", Status: http.StatusOK}
+	if working, failing := p.cluster.respond(tasks); len(failing) > 0 {
+		root.Status = http.StatusInternalServerError
+	} else if len(working) == 0 {
+		root.Status, root.Error = http.StatusBadGateway, "connection refused"
+	}
+	return root, true
+}
+
+// respond sends a request to each of the tasks that serve, and returns those that succeed and those that return 500.
+func (c *simulatedCluster) respond(tasks []swarm.TaskID) (working, failing []container) {
+	for _, k := range c.serving() {
+		switch {
+		case !slices.Contains(tasks, swarm.TaskID(k.id)):
+		case k.returns500():
+			failing = append(failing, k)
+		default:
+			working = append(working, k)
+		}
+	}
+	return working, failing
+}
 
 func (*simulatedProxy) Listen(_, _ []netip.AddrPort) map[netip.AddrPort]string { return nil }
 
@@ -54,10 +116,14 @@ func (c *simulatedCluster) request(node, domain string) (string, error) {
 	}
 	for began := time.Now(); ; time.Sleep(queueTimeout / 2) {
 		backends := proxy.backends(service)
-		for _, k := range c.serving() {
-			if slices.Contains(backends, swarm.TaskID(k.id)) {
-				return k.service(), nil
+		if working, failing := c.respond(backends); len(failing) > 0 { // some visitor would reach that replica
+			select {
+			case proxy.failed <- []swarm.ServiceID{service}:
+			default:
 			}
+			return "", serverError{service: string(service), partial: len(working) > 0}
+		} else if len(working) > 0 {
+			return working[0].service(), nil
 		}
 		if time.Since(began) >= queueTimeout {
 			return "", fmt.Errorf("503: no backend of %s serves: %v", service, backends)

@@ -18,7 +18,7 @@ var checkNames = []string{
 	"progress", "rehearsal", "removal", "restore", "restored data", "restored revision", "restored settings",
 	"retention", "secrecy", "secret", "spread", "status", "suggestion", "superseded", "variable", "window",
 	"working tree", "writers", "consent", "drain", "drain replacement", "restored rows", "start",
-	"cron", "domain", "forge", "history", "outcome", "requests", "scale", "wait",
+	"cron", "domain", "errors", "errors rolled back", "forge", "history", "outcome", "requests", "scale", "wait",
 }
 
 // An exemption is the reason why a check cannot be applied, or "".

@@ -407,6 +407,8 @@ func (w *world) quietPeriod(asBefore bool) time.Duration {
 	}
 	for _, st := range w.status.Stacks {
 		switch {
+		case st.Rollout != nil && st.Rollout.Over == nil && slices.ContainsFunc(w.of(st.Name), container.returns500):
+			return 2 * w.pace.busy // outlasts the warm-up
 		case (st.Sync == "rolling" || st.Sync == "building" || w.isLeaving(st)) && !w.inCanary(st.Name) && !asBefore:
 			return w.pace.busy
 		case problemKind(st) == "held" && strings.HasSuffix(st.Problem.Text, "are not ready yet"): // images are being pulled
