@@ -56,7 +56,8 @@ func (h *handovers) revoked(dropped, wanted []claim) (claim, bool) {
 	if own.Rollout.Handover.Peer == "" || own.Problem == nil || overridesGit {
 		return claim{}, false
 	}
-	if moved := except(h.wanted(own.Name, h.stack.Healthy), h.served(own)); len(moved) > 0 {
+	withdrawn := own.Rollout.Withdrawn && rolloutFailed(own) // what it lacks has left with an earlier commit
+	if moved := except(h.wanted(own.Name, h.stack.Healthy), h.served(own)); len(moved) > 0 && !withdrawn {
 		return claim{}, false // the wait has ended with a handover
 	}
 	removes := own.Held() || own.Problem.Kind == swarm.ProblemApproval
