@@ -28,10 +28,12 @@ func Proven(view View, now time.Time) map[string]bool {
 	s, proven := newStep(view, now), make(map[string]bool)
 	s.verify()
 	for _, sv := range s.services {
-		proven[sv.name] = sv.want != nil && s.allDone(sv) && !s.isUnverified(sv)
+		proven[sv.name] = sv.want != nil && s.isProven(sv)
 	}
 	return proven
 }
+
+func (s *judgement) isProven(sv *service) bool { return s.allDone(sv) && !s.isUnverified(sv) }
 
 func (s *judgement) allDone(sv *service) bool {
 	return !slices.ContainsFunc(sv.replicas, func(st *replica) bool {
@@ -72,7 +74,7 @@ func (s *situation) isReceiver(sv *service) bool {
 	return false
 }
 
-// awaitsReceiver reports which service of the stack must be healthy before sv is updated, or "". It does
+// awaitsReceiver reports which service of the stack must be proven before sv is updated, or "". It does
 // not wait for a receiver that may in turn be waiting for a giver, or for room.
 func (s *judgement) awaitsReceiver(sv *service) string {
 	receivers := s.view.Handovers.Receivers
@@ -81,7 +83,7 @@ func (s *judgement) awaitsReceiver(sv *service) string {
 	mayWait := func(other *service) bool { return gives(other) || slices.ContainsFunc(other.replicas, lacksRoom) }
 	for _, name := range receivers[sv.name] {
 		receiver := s.service(name)
-		if receiver != nil && !s.allDone(receiver) && !slices.ContainsFunc(s.withDependencies(receiver), mayWait) {
+		if receiver != nil && !s.isProven(receiver) && !slices.ContainsFunc(s.withDependencies(receiver), mayWait) {
 			return sv.name + " is waiting for " + name + " to take over its traffic"
 		}
 	}
