@@ -170,8 +170,11 @@ func (w *world) checkErrors() {
 		}
 	}
 	for _, domain := range sortedKeys(w.visitor.served) {
-		if w.applies("errors rolled back", skipIf(w.label == "rollback", "the user chose the revision")) && failing[domain] != "" {
-			w.fail("errors rolled back", "%s served %s, and now %s returns 500", w.visitor.served[domain], domain, failing[domain])
+		service := w.visitor.served[domain]
+		switchedOff := (w.label == "scale" || w.label == "stop") && w.count(service) == 0
+		if w.applies("errors rolled back", skipIf(w.label == "rollback", "the user chose the revision"),
+			skipIf(switchedOff, "the user stopped the service that worked")) && failing[domain] != "" {
+			w.fail("errors rolled back", "%s served %s, and now %s returns 500", service, domain, failing[domain])
 		}
 	}
 }
