@@ -59,6 +59,7 @@ func (h *handovers) divide(target reconciler.Destination, due func(m move, dropp
 			}
 		case awaited:
 			d.endpoints[c.service] = c.addTo(d.endpoints[c.service])
+		case h.isRemnant(c):
 		case slices.ContainsFunc(h.outgoing(c), func(m move) bool { return h.gives(m, &target.Stack) }):
 			d.endpoints[c.service], d.pending = c.addTo(d.endpoints[c.service]), true
 		}
@@ -72,6 +73,16 @@ func (h *handovers) divide(target reconciler.Destination, due func(m move, dropp
 		d.endpoints[c.service] = c.removeFrom(e)
 	}
 	return d
+}
+
+// isRemnant reports whether a claim is all that is left of a service that was rolled back. A new release of the
+// service must not inherit it.
+func (h *handovers) isRemnant(c claim) bool {
+	if h.stack.Healthy == nil {
+		return false
+	}
+	_, known := h.stack.Healthy.Service(c.service.Name())
+	return !known && !h.isActive(c.service)
 }
 
 // hidesSharedDomain reports whether a service that is being removed has a domain that another stack serves too.
