@@ -83,7 +83,7 @@ func (s Snapshot) expectsErrors(service swarm.Service) bool {
 
 // failsRequests is like unreachable, for a service that responds with errors.
 func (s Snapshot) failsRequests(r swarm.StackRecord, service swarm.Service) (cause string, final bool) {
-	if len(service.Routes)+len(service.Ports) == 0 || s.expectsErrors(service) {
+	if s.expectsErrors(service) {
 		return "", false
 	}
 	f, found := s.failingRequests(swarm.NewServiceID(r.Name, service.Name), "")
@@ -95,6 +95,14 @@ func (s Snapshot) failsRequests(r swarm.StackRecord, service swarm.Service) (cau
 		return service.Name + ": " + s.describeFailing(f), lasted >= cmp.Or(service.Deadline, defaultProgressDeadline)
 	}
 	return service.Name + ": " + s.describeFailing(f), lasted >= failingTimeout
+}
+
+// awaitsVerification reports whether a first deployment has failed by its responses, and will be retried once its
+// replicas run. Only that rollout can show that the routes work.
+func awaitsVerification(r swarm.StackRecord) bool {
+	rollout := r.Rollout
+	retries := rollout.Phase == swarm.PhaseFailed && !rollout.Again.IsZero() && rollout.Handover.Peer == "" && !r.Frozen()
+	return retries && slices.ContainsFunc(rollout.Verifications, func(v swarm.Verification) bool { return v.Failure != "" })
 }
 
 // failingRequestProblems has one line for each service whose requests fail.

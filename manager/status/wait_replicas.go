@@ -20,6 +20,8 @@ func (w wait) judgeServices(r swarm.StackRecord) (Outcome, bool) {
 		return Outcome{CodeFailed, "rolled-back", fmt.Sprintf("%s: %s was rolled back: %s", r.Name, r.Rollout.To.Revision.Short(), r.Rollout.Why)}, true
 	case len(waits) == 0 && len(w.goal.Services) > 0:
 		return Outcome{CodeHealthy, "healthy", w.replicasText(r)}, true
+	case len(waits) == 0 && awaitsVerification(r):
+		return Outcome{Text: name + " is about to be retried"}, false
 	case len(waits) == 0:
 		return Outcome{CodeHealthy, "healthy", name + " is healthy"}, true
 	case final:
