@@ -36,6 +36,8 @@ type regression struct {
 	text     string // empty if the rollout may continue; it has no counts, because it is stored whenever it changes
 	evidence string // empty until the errors are certain and have outlasted the warm-up
 	warmUp   time.Duration
+
+	predates bool // a root has failed before the change too, and beyond the warm-up; a rollback would not help
 }
 
 // compareResponses judges an observation. While old replicas serve too, they are the measure for the roots, and
@@ -63,8 +65,14 @@ func (s *step) compareResponses(sv *service, before swarm.Responses, now observa
 			evidence = root.String() + "; if that is intended, set x-gitswarm.rollback_on_errors: false"
 		case sv.back:
 			continue
-		default: // a rollback would not help, but the stack must not look healthy before a node reports it
-			if age < defaultWarmUp && !s.reportedFailing(sv.name) {
+		default: // the stack must not look healthy before a node reports it
+			allowed := defaultWarmUp
+			if s.isRelease() && !observation.TimedOut(root) { // it may be the fix, and still be starting
+				allowed = max(allowed, min(s.warmUp(sv, root.Unavailable()), unavailableWarmUp))
+			}
+			if age >= allowed || !s.isRelease() && s.reportedFailing(sv.name) {
+				found.predates = true
+			} else {
 				found.text = root.String()
 			}
 			continue

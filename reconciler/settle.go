@@ -1,6 +1,7 @@
 package reconciler
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -166,7 +167,7 @@ func (s *step) goesNow(sv *service) bool {
 // succeed ends the rollout: the stack has converged on its target.
 func (s *step) succeed() {
 	r := &s.rollout
-	r.Why = s.toleratedSummary()
+	r.Why = cmp.Or(s.toleratedSummary(), s.olderErrors())
 	if !s.finish(swarm.PhaseHealthy) {
 		return
 	}

@@ -1,6 +1,7 @@
 package reconciler
 
 import (
+	"cmp"
 	"fmt"
 	"hash/fnv"
 	"reflect"
@@ -43,11 +44,16 @@ func (s *situation) needsVerification(sv *service) bool {
 	if sv.to == nil || sv.ends || len(sv.replicas) == 0 || !s.judgesResponses(sv.to) {
 		return false
 	}
-	if s.forwards(sv.to) {
+	if s.isRouted(sv, sv.to) {
 		return true
 	}
 	// Under `gitswarm up`, a developer wants to see the error page on a port, as under Compose.
 	return !s.view.Record.Applied.Local() && (slices.ContainsFunc(sv.to.Ports, observation.IsWebPort) || s.formerWebPortOwner(sv) != nil)
+}
+
+// isRouted reports whether a version of a service gets requests from the proxies. A giver does until the handover.
+func (s *situation) isRouted(sv *service, def *swarm.Service) bool {
+	return s.forwards(def) || s.awaitsPeer() && sv.from != nil && s.forwards(sv.from)
 }
 
 func (s *situation) forwards(def *swarm.Service) bool {
@@ -146,7 +152,7 @@ func hadWorkingRoot(v *swarm.Verification) bool {
 func (s *step) verifyService(sv *service, v *swarm.Verification, d deployment) {
 	current := servingTask(sv, func(t *task) bool { return t.Spec == sv.want.Spec })
 	old := servingTask(sv, func(t *task) bool { return t.Spec != sv.want.Spec })
-	routed := s.forwards(sv.want) // a published port cannot tell versions apart, and may not speak HTTP
+	routed := s.isRouted(sv, sv.want) // a published port cannot tell versions apart, and may not speak HTTP
 	canJudge := (!d.starting || s.isReceiver(sv)) && (v.Overdue || !s.wasCompared(sv))
 	if old != nil {
 		canJudge = routed && !sv.back && s.isRelease()
@@ -173,6 +179,9 @@ func (s *step) verifyService(sv *service, v *swarm.Verification, d deployment) {
 	pending := pendingVerification{service: sv, keepsOld: old != nil}
 	switch {
 	case !ok, found.text == "" && old == nil && expectsVisitors(sv, v.Before, result):
+	case found.text == "" && found.predates:
+		v.FailingSince = cmp.Or(v.FailingSince, result.At)
+		return
 	case found.text == "":
 		v.Served, v.FailingSince = s.view.Healthy == nil, time.Time{} // only a first `up` reads it, and it costs a Raft entry
 		return
@@ -212,6 +221,16 @@ func (s *situation) verificationWait() string {
 	for _, p := range s.unverified {
 		if p.why != "" {
 			return "waiting for " + p.service.name + " to serve requests: " + p.why
+		}
+	}
+	return ""
+}
+
+// olderErrors describes the errors that a successful rollout has neither caused nor cured, or returns "".
+func (s *situation) olderErrors() string {
+	for _, v := range s.rollout.Verifications {
+		if !v.FailingSince.IsZero() {
+			return "requests to " + v.Service + " still fail"
 		}
 	}
 	return ""

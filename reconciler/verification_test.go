@@ -139,7 +139,7 @@ func TestReleaseIsComparedWithTheServiceBeforeIt(t *testing.T) {
 		"a port without HTTP":  {from: "web publish=80", to: "web publish=80 env=bad", root: always(502), want: swarm.PhaseHealthy, seconds: 5},
 		"it was slow before":   {root: func(bad time.Duration) int { return 500 + 4*number(bad < 0) }, seconds: 30, why: "against a slow response"},
 		"it stays slow":        {root: always(504), want: swarm.PhaseHealthy, seconds: 30},
-		"it failed before":     {root: always(500), visit: always(500), want: swarm.PhaseHealthy, seconds: 30},
+		"it failed before":     {root: always(500), visit: always(500), want: swarm.PhaseHealthy, seconds: 30, why: "still fail"},
 		"opted out":            {to: web + "env=bad rollback_on_errors=false", root: fails(500, forever), want: swarm.PhaseHealthy, seconds: 5},
 		"continue":             {to: web + "env=bad on_failure=continue", root: fails(500, forever), want: swarm.PhaseHealthy, seconds: 30, why: "tolerated"},
 		"old replicas stay":    {from: web + "replicas=3", to: web + "replicas=3 env=bad", root: fails(500, forever), seconds: 30, why: "on the old version"},

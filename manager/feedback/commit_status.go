@@ -42,6 +42,8 @@ func statusOf(view *store.View, result changelog.Change, reasons bool) commitSta
 		summary, details = pendingText(view, part, reasons)
 	case state.Outcome == changelog.Superseded:
 		summary, s.Canceled = supersededText(view, part), true
+	case stillFailing(view, result) != "":
+		summary, details = string(stillFailing(view, result))+" was deployed, but its requests still fail", detailsHint
 	default:
 		s.state = forge.Success
 		summary, details = successText(result), evidence(analysesOf(view, result.Parts...), false)
@@ -67,6 +69,17 @@ func decisivePart(result changelog.Change) *changelog.Part {
 		}
 	}
 	return nil
+}
+
+// stillFailing returns a stack whose rollout was not rolled back only because its errors are older, or "".
+func stillFailing(view *store.View, result changelog.Change) swarm.StackName {
+	failing := func(v swarm.Verification) bool { return !v.FailingSince.IsZero() }
+	for _, part := range result.Parts {
+		if stack, _ := view.Stack(part.Stack); stack.Rollout.ID == part.Rollout && slices.ContainsFunc(stack.Rollout.Verifications, failing) {
+			return part.Stack
+		}
+	}
+	return ""
 }
 
 func explanation(state changelog.State, reasons bool) string {
