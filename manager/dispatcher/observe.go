@@ -25,9 +25,8 @@ func (s *streams) Observe(ctx context.Context, q observation.Query, attempt int)
 	})
 	asked := func(n swarm.Node) bool { return n.ID == task.Node && len(endpoint.Ports) > 0 }
 	if slices.ContainsFunc(slices.Concat(endpoint.Routes, q.Withheld), observation.Forwards) {
-		asked = func(n swarm.Node) bool {
-			return servesRoutes(view, n) && slices.ContainsFunc(n.Description.HostPorts, swarm.HostPort.Answers)
-		}
+		// Not only those known to listen: a node reports its ports seconds after it has received its first route.
+		asked = func(n swarm.Node) bool { return servesRoutes(view, n) }
 	} else {
 		q.Ports = endpoint.Ports
 	}
