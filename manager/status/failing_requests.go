@@ -94,7 +94,14 @@ func (s Snapshot) failsRequests(r swarm.StackRecord, service swarm.Service) (cau
 	if f.Root.Unavailable() { // it may be starting
 		return service.Name + ": " + s.describeFailing(f), lasted >= cmp.Or(service.Deadline, defaultProgressDeadline)
 	}
-	return service.Name + ": " + s.describeFailing(f), lasted >= failingTimeout
+	return service.Name + ": " + s.describeFailing(f), lasted >= failingTimeout || outlastedWarmUp(r.Rollout, service.Name, f)
+}
+
+// outlastedWarmUp reports whether the rollout of a commit has already waited for these failures to end. That of a
+// command, such as a restart, may not have.
+func outlastedWarmUp(rollout swarm.Rollout, service string, f failingRequests) bool {
+	stillFailed := func(v swarm.Verification) bool { return v.Service == service && !v.FailingSince.IsZero() }
+	return rollout.Operator == "" && f.Since.Before(rollout.Over) && slices.ContainsFunc(rollout.Verifications, stillFailed)
 }
 
 // awaitsVerification reports whether a first deployment has failed by its responses, and will be retried once its

@@ -45,6 +45,27 @@ func TestFailingRequestsAreExplainedAndColorTheirRoute(t *testing.T) {
 	}
 }
 
+func TestWaitDoesNotRepeatTheWarmUpOfARollout(t *testing.T) {
+	now := time.Now()
+	over, stillFailed := now.Add(-time.Second), []swarm.Verification{{Service: "web", FailingSince: now.Add(-time.Second)}}
+	for name, c := range map[string]struct {
+		rollout swarm.Rollout
+		since   time.Time
+		final   bool
+	}{
+		"the errors outlasted a commit": {swarm.Rollout{Over: over, Verifications: stillFailed}, now.Add(-30 * time.Second), true},
+		"the errors returned":           {swarm.Rollout{Over: over, Verifications: stillFailed}, now, false},
+		"a restart":                     {swarm.Rollout{Over: over, Verifications: stillFailed, Operator: "restart"}, now.Add(-time.Hour), false},
+		"the rollout saw no errors":     {swarm.Rollout{Over: over}, now.Add(-30 * time.Second), false},
+	} {
+		failing := swarm.NodeDescription{FailingRoutes: []swarm.FailingRoute{{Service: "shop/web", Percent: 100, Since: c.since}}}
+		s := Snapshot{Now: now, Nodes: []swarm.Node{{State: swarm.NodeReady, Description: failing}}}
+		if _, final := s.failsRequests(swarm.StackRecord{Name: "shop", Rollout: c.rollout}, swarm.Service{Name: "web"}); final != c.final {
+			t.Errorf("%s: final is %t", name, final)
+		}
+	}
+}
+
 func TestRollbackOnErrorsDecidesWhetherFailingRequestsHoldAWait(t *testing.T) {
 	failing := swarm.NodeDescription{FailingRoutes: []swarm.FailingRoute{{Service: "shop/web", Percent: 100}}}
 	for _, c := range []struct {
