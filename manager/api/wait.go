@@ -19,8 +19,8 @@ const (
 	waitFetchInterval = 5 * time.Second       // how often the source is fetched again
 	certificateWait   = time.Minute           // how long a healthy outcome waits for the certificates of new domains
 
-	// firewallWait is the time within which a node checks its firewall again (10 s) and reports the result (2 s).
-	firewallWait = 15 * time.Second
+	// hostCheckWait is the time within which a node checks its firewall and ports again (10 s) and reports the result (2 s).
+	hostCheckWait = 15 * time.Second
 )
 
 func (s *Server) wait(ctx context.Context, in *waitQuery) (func(context.Context, emitter) error, error) {
@@ -89,8 +89,8 @@ func (s *Server) await(ctx context.Context, goal Goal, emit emitter) (Outcome, e
 		switch {
 		case !ok:
 			healthy = 0
-		case outcome.Code != CodeHealthy && time.Since(began) < firewallWait && failsOnlyByFirewall(snap, goal, seen):
-			healthy, pending = 0, []string{"waiting for the nodes to check their firewalls again"} // one may just have been changed
+		case outcome.Code != CodeHealthy && time.Since(began) < hostCheckWait && failsOnlyByHosts(snap, goal, seen):
+			healthy, pending = 0, []string{"waiting for the nodes to check their firewalls and ports again"} // one may just have been changed
 		case outcome.Code != CodeHealthy:
 			return outcome, nil
 		default:
@@ -124,11 +124,11 @@ func (s *Server) await(ctx context.Context, goal Goal, emit emitter) (Outcome, e
 	}
 }
 
-// failsOnlyByFirewall reports whether a wait that has failed would not have without the nodes' host findings.
-func failsOnlyByFirewall(snap Snapshot, goal Goal, seen status.Progress) bool {
+// failsOnlyByHosts reports whether a wait that has failed would not have without the nodes' findings and port conflicts.
+func failsOnlyByHosts(snap Snapshot, goal Goal, seen status.Progress) bool {
 	snap.Nodes = slices.Clone(snap.Nodes)
 	for i := range snap.Nodes {
-		snap.Nodes[i].Description.HostFindings = nil
+		snap.Nodes[i].Description.HostFindings, snap.Nodes[i].Description.HostPorts = nil, nil
 	}
 	outcome, _, ended := snap.JudgeAll(goal, seen)
 	return !ended || outcome.Code == CodeHealthy

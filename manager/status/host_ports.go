@@ -32,6 +32,35 @@ func (s nodeProblems) hostPortProblems() []Problem {
 	return found
 }
 
+// lacksProxy explains that other programs have all ports of the reverse proxy on all nodes, or returns "". It does
+// not count if such a program may serve the stack: through a published port, or by its Traefik labels.
+func (s Snapshot) lacksProxy(r swarm.StackRecord, service swarm.Service) (text string) {
+	if s.local || !slices.ContainsFunc(service.Routes, func(route swarm.Route) bool { return !route.Labels }) {
+		return ""
+	}
+	for _, node := range s.Nodes {
+		if node.State == swarm.NodeDown || !(swarm.ClusterSettings{HTTPNodes: s.httpNodes}).AnswersHostNames(node) {
+			continue
+		}
+		ports := node.Description.HostPorts
+		if len(ports) == 0 || slices.ContainsFunc(ports, func(p swarm.HostPort) bool { return p.Taken == "" }) {
+			return ""
+		}
+		if text == "" {
+			conflict := ingressPortConflicts(node, s.visibleName)[0]
+			text = fmt.Sprintf("no node serves the routes of %s: %s cannot listen on %s", service.Name, s.Hostname(node.ID), conflict)
+		}
+	}
+	content, known := s.ContentOf(Target(r))
+	publishes := func(other swarm.Service) bool {
+		return len(other.Ports)+len(other.Task.HostPorts) > 0 || other.Task.HostNet
+	}
+	if !known || slices.ContainsFunc(content.Services, publishes) {
+		return ""
+	}
+	return text
+}
+
 // visibleName returns the service's name, or a placeholder if its stack is not visible in the
 // snapshot.
 func (s Snapshot) visibleName(service swarm.ServiceID) string {

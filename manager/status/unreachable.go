@@ -23,7 +23,7 @@ func (s Snapshot) unreachable(r swarm.StackRecord, service swarm.Service) (cause
 			return fmt.Sprintf("node %s does not serve %s: %s", s.Hostname(node.ID), id.Name(), node.Description.Unserved.Reason), false
 		}
 	}
-	if cause := cmp.Or(s.firewalled(r, service), s.incompleteData(r, service)); cause != "" {
+	if cause := cmp.Or(s.firewalled(r, service), s.lacksProxy(r, service), s.incompleteData(r, service)); cause != "" {
 		return cause, true
 	}
 	return s.failsRequests(r, service)

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"net"
 	"strconv"
 	"strings"
 	"testing"
@@ -39,6 +40,42 @@ volumes: {data: {}}
 	expect(t, "a wrong port", deploy(2, "good", 0, 8081), "port 8081 refuses connections")
 	expect(t, "a broken release", deploy(2, "bad", 1, 8080), "returns 500, against 200 before the change")
 	c.until("every node serves the good release", func() bool { return c.responsesFrom("good", 20) == 20 })
+}
+
+// Many servers come with a web server that already has both ports.
+func TestSiteIsNotHealthyWhileAnotherProgramHasTheProxyPorts(t *testing.T) {
+	c := servingCluster(t)
+	var listeners []net.Listener
+	for _, h := range c.Hosts {
+		for _, address := range []string{":80", ":443"} {
+			must(t, h.Within(func() error {
+				listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", address)
+				if err == nil {
+					listeners = append(listeners, listener)
+					t.Cleanup(func() { _ = listener.Close() })
+				}
+				return err
+			}))
+		}
+	}
+	must(t, c.repo.Write(map[string]string{"shop/compose.yaml": fmt.Sprintf(`services:
+  web:
+    image: %s/app:v1
+    environment: {APP_VERSION: good}
+    x-gitswarm: {http: %s}
+`, c.Registry, catchAllRoute)}))
+	commit, err := c.repo.Push("web: add a route")
+	must(t, err)
+	c.on(c.leader(), 0, "source", "sync", sourceID.FindString(c.on(c.leader(), 0, "source", "ls")))
+	c.untilPrints(c.leader(), "degraded", "status")
+	wait := []string{"status", "--wait", "--revision", commit, "--timeout", "3m"}
+	expect(t, "the wait", c.on(c.leader(), 2, wait...), "no node serves the routes of web")
+
+	for _, listener := range listeners {
+		must(t, listener.Close())
+	}
+	c.on(c.leader(), 0, wait...)
+	c.until("every node serves the site", func() bool { return c.responsesFrom("good", 20) == 20 })
 }
 
 func TestDomainStaysWithItsStackWhileTheNextOneReturnsErrors(t *testing.T) {
