@@ -85,6 +85,7 @@ func (m *Monitor) SetServices(services []swarm.AssignedService) {
 		old := m.service(s.ID)
 		if old != nil && (!slices.EqualFunc(old.Backends, s.Backends, sameTask) || !reflect.DeepEqual(old.Routes, s.Routes)) {
 			m.countFrom[s.ID.Stack()] = now
+			m.followRenamedRoutes(old, s)
 		}
 	}
 	if m.services = services; services == nil {
@@ -96,6 +97,28 @@ func (m *Monitor) SetServices(services []swarm.AssignedService) {
 	maps.DeleteFunc(m.rootWorked, func(id routeID, _ bool) bool { return m.service(id.service) == nil })
 	close(m.applied)
 	m.applied = make(chan struct{})
+}
+
+// followRenamedRoutes keeps watching a route that has a new name, as it does while it waits for a handover. The
+// caller holds mu.
+func (m *Monitor) followRenamedRoutes(old, next *swarm.AssignedService) {
+	for _, was := range old.Routes {
+		from := routeID{old.ID, was.Name}
+		sharesHost := func(r swarm.Route) bool {
+			hosts := was.Rule.Hosts()
+			return reflect.DeepEqual(r.Rule, was.Rule) || slices.ContainsFunc(r.Rule.Hosts(), func(h string) bool { return slices.Contains(hosts, h) })
+		}
+		if m.watches[from] == nil || slices.ContainsFunc(next.Routes, func(r swarm.Route) bool { return r.Name == was.Name }) {
+			continue
+		}
+		for _, route := range next.Routes {
+			if to := (routeID{next.ID, route.Name}); sharesHost(route) && m.watches[to] == nil {
+				w := *m.watches[from]
+				w.requesting = false // a request in progress ends the old watch's
+				m.watches[to], m.rootWorked[to] = &w, m.rootWorked[from]
+			}
+		}
+	}
 }
 
 // service returns an immutable service, or nil. The caller holds mu.

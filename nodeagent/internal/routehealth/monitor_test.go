@@ -147,6 +147,19 @@ func TestFailingRootIsReportedUntilItWorks(t *testing.T) {
 	})
 }
 
+func TestReportFollowsARenamedRoute(t *testing.T) {
+	withNode(t, func(t *testing.T, n *node) {
+		n.root.Store(500)
+		n.visit(1, "/", 500)
+		n.expect(t, time.Minute, true)
+		renamed := []swarm.Route{{Name: "other", Port: 80, TLS: true}}
+		n.SetServices([]swarm.AssignedService{{ID: "shop/web", Routes: renamed, Backends: []swarm.Backend{{Task: "a", Entrance: "10.0.0.2"}}}})
+		n.expect(t, 5*time.Minute, true)
+		n.root.Store(200)
+		n.expect(t, time.Minute, false)
+	})
+}
+
 func TestOneFailureOnAQuietSiteIsCheckedAgainstTheRoot(t *testing.T) {
 	withNode(t, func(t *testing.T, n *node) {
 		n.visit(100, "/broken", 500)
