@@ -56,7 +56,8 @@ func withMovedPort(before swarm.Responses, now []swarm.RootResponse) swarm.Respo
 // has all of them.
 func (s *step) startVerifications() bool {
 	r, record := &s.rollout, s.view.Record
-	underway := !r.Touched.IsZero() && r.ID == record.Rollout.ID
+	// A rollout that waits can be touched before it has baselines, by the start of a missing replica.
+	underway := !r.Touched.IsZero() && r.ID == record.Rollout.ID && r.Phase != swarm.PhaseWaiting
 	if underway || s.view.Responses == nil || s.view.Recovery.Active {
 		return true
 	}
