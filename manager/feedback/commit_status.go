@@ -37,13 +37,13 @@ func statusOf(view *store.View, result changelog.Change, reasons bool) commitSta
 	case part.State.Outcome.Failure():
 		id = changelog.AttemptOf(view, result, part)
 		summary, details = failureText(view, part, reasons)
+	case stillFailing(view, result) != "":
+		summary, details = string(stillFailing(view, result))+" was deployed, but its requests still fail", detailsHint
 	case s.open:
 		s.state = forge.Pending
 		summary, details = pendingText(view, part, reasons)
 	case state.Outcome == changelog.Superseded:
 		summary, s.Canceled = supersededText(view, part), true
-	case stillFailing(view, result) != "":
-		summary, details = string(stillFailing(view, result))+" was deployed, but its requests still fail", detailsHint
 	default:
 		s.state = forge.Success
 		summary, details = successText(result), evidence(analysesOf(view, result.Parts...), false)
@@ -75,7 +75,9 @@ func decisivePart(result changelog.Change) *changelog.Part {
 func stillFailing(view *store.View, result changelog.Change) swarm.StackName {
 	failing := func(v swarm.Verification) bool { return !v.FailingSince.IsZero() }
 	for _, part := range result.Parts {
-		if stack, _ := view.Stack(part.Stack); stack.Rollout.ID == part.Rollout && slices.ContainsFunc(stack.Rollout.Verifications, failing) {
+		stack, _ := view.Stack(part.Stack)
+		deployed := stack.Rollout.ID == part.Rollout && stack.Rollout.Phase == swarm.PhaseHealthy
+		if deployed && slices.ContainsFunc(stack.Rollout.Verifications, failing) {
 			return part.Stack
 		}
 	}
