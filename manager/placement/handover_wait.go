@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
+	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/singlewriter"
 	"github.com/gitswarm/gitswarm/manager/internal/guard"
 	"github.com/gitswarm/gitswarm/manager/internal/joint"
@@ -186,7 +188,7 @@ func (h *handovers) laggingSource() swarm.SourceID {
 // unreadablePeer returns a stack of the same change whose claims are unknown, because it could not be rendered.
 func (h *handovers) unreadablePeer() (swarm.StackRecord, bool) {
 	own := h.stack.Record
-	changes := h.view.OpenChanges(own.Name)
+	changes := sync.OnceValue(h.relatedChanges)
 	// An apply postpones a removal, so the commit that renamed the stack may be any earlier one.
 	postponed := own.Removing && own.Accepted.Revision.Branch() == manual.AppliedRef && own.Applied == nil
 	for other := range h.view.EachStack() {
@@ -194,7 +196,7 @@ func (h *handovers) unreadablePeer() (swarm.StackRecord, bool) {
 			continue
 		}
 		involved := other.Name == own.Rollout.Handover.Peer || postponed && other.Accepted.Content == ""
-		for _, change := range changes {
+		for _, change := range changes() {
 			part := change.Part(other.Name)
 			involved = involved || part != nil && !part.Removes
 		}
@@ -203,6 +205,25 @@ func (h *handovers) unreadablePeer() (swarm.StackRecord, bool) {
 		}
 	}
 	return swarm.StackRecord{}, false
+}
+
+// relatedChanges returns the open changes of this stack and of the receivers that it may have waited for. A later
+// commit can move a claim on from such a receiver without changing this stack.
+func (h *handovers) relatedChanges() (all []changelog.Change) {
+	own := h.stack.Record
+	stacks := map[swarm.StackName]bool{own.Name: true}
+	if rolloutFailed(own) {
+		stacks[cmp.Or(WithdrawnFor(own), own.Rollout.Handover.Peer, own.Name)] = true
+	}
+	for _, change := range h.view.OpenChanges(own.Name) {
+		for _, part := range change.Parts {
+			stacks[part.Stack] = true
+		}
+	}
+	for name := range stacks {
+		all = append(all, h.view.OpenChanges(name)...)
+	}
+	return all
 }
 
 // awaitedGivers returns a wait for each added claim that another stack still has.
