@@ -96,6 +96,23 @@ func TestGreenCommitTurnsRedIfItFailsAfterAForcePush(t *testing.T) {
 	})
 }
 
+func TestCommitWhoseRequestsStillFailIsRedWhileAnotherStackIsPending(t *testing.T) {
+	run(t, func(t *testing.T, h *harness) {
+		head := h.push(withStatus, "blog", "shop")
+		h.report()
+		shop, _ := h.Store.View().Stack("shop")
+		rollout := &swarm.Rollout{
+			ID: 1, To: shop.Accepted, Phase: swarm.PhaseHealthy,
+			Verifications: []swarm.Verification{{FailingSince: time.Now()}},
+		}
+		h.propose(store.Command{Decide: &store.Decide{Decision: swarm.Decision{Stack: "shop", Version: shop.Version, Rollout: rollout}}})
+		const red = "gitswarm failure: c-1: shop was deployed, but its requests still fail" + detailsHint
+		h.wantShown(head, red)
+		h.finishRollout("blog", swarm.PhaseHealthy)
+		h.wantShown(head, red)
+	})
+}
+
 func TestVariableThatRepairsACommitTurnsItGreen(t *testing.T) {
 	run(t, func(t *testing.T, h *harness) {
 		head := h.push(withStatus, "shop")
