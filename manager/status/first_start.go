@@ -19,11 +19,11 @@ func (s Snapshot) incompleteDataProblems(r swarm.StackRecord) (found []Problem) 
 		if task.Status.Incomplete == "" || !task.Status.State.Running() || task.Desired != swarm.DesiredRun || s.unobserved(task) {
 			continue
 		}
-		keep := Option{"adopt", "Or keep the data as it is", fmt.Sprintf("gitswarm restart %s --wait", task.Service)}
+		keep := Option{"adopt", "If the log shows that nothing is missing, keep the data", fmt.Sprintf("gitswarm restart %s --wait", task.Service)}
 		found = append(found, Problem{
 			Code: codeDataIncomplete, Subject: string(r.Name), Service: task.Service, Since: task.Status.Started,
 			Text:    fmt.Sprintf("the first start of %s was cut short, so its data in %s may be incomplete", s.nameOf(task), task.Status.Incomplete),
-			Command: "gitswarm logs " + string(task.Service), Advice: &Advice{[]Option{s.startOverOption(r, task), keep}},
+			Command: "gitswarm logs " + string(task.Service), Advice: &Advice{[]Option{keep, s.startOverOption(r, task)}},
 		})
 	}
 	return found
@@ -41,7 +41,7 @@ func (s Snapshot) incompleteData(r swarm.StackRecord, service swarm.Service) str
 
 // startOverOption says how to give a task empty data.
 func (s Snapshot) startOverOption(r swarm.StackRecord, task swarm.Task) Option {
-	const fix = "Fix the cause, and start over"
+	const fix = "Otherwise fix the cause, and start over"
 	content, _ := s.ContentOf(Target(r))
 	service, _ := content.Service(task.Service.Name())
 	mount, dir := service.Task.StorageOf(task.Status.Incomplete).Mount, task.Status.Incomplete

@@ -80,15 +80,15 @@ volumes: {data: {}}
 			advice = append(advice, match[1])
 		}
 		if len(advice) != 4 {
-			t.Fatalf("want three commands to start over and one to keep the data:\n%s", output)
+			t.Fatalf("want one command to keep the data and three to start over:\n%s", output)
 		}
 		return advice
 	}
 
-	for _, command := range interrupt()[:3] {
+	for _, command := range interrupt()[1:] {
 		w.run(0, strings.Fields(command)...)
 	}
-	keep := interrupt()[3] // the import has started over
+	keep := interrupt()[0] // the import has started over
 	w.run(0, strings.Fields(keep)...)
 	w.run(0, "status", "--wait", "--timeout", "90s")
 	w.until("the database accepts connections", func() bool {
