@@ -83,7 +83,12 @@ func (r *run) repair(ctx context.Context) bool {
 	defer cancel()
 	var done []string
 	for _, n := range r.nodes {
-		for _, line := range n.status(ctx).commands() {
+		page := n.status(ctx)
+		lines := page.commands()
+		if !r.deployed { // later, the database has served, so a report of incomplete data is a fault
+			lines = append(lines, page.commandsToKeepData()...)
+		}
+		for _, line := range lines {
 			switch {
 			case line == restartCommand:
 				r.logf("OPERATION %s (on %s)", line, n.Name)

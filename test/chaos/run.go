@@ -32,6 +32,7 @@ type run struct {
 	recovery time.Duration
 
 	faultFree bool
+	deployed  bool // the cluster has recovered from the faults of its first deployment
 
 	upgrading       sync.Mutex
 	managerIndex    atomic.Int32 // the manager that commands are sent to
@@ -151,6 +152,7 @@ func (r *run) play(ctx context.Context, events schedule) {
 		if len(r.failures()) == 0 {
 			r.runEvents(ctx, phase, r.do)
 			r.checkRecovery(ctx)
+			r.deployed = true
 		}
 	}
 	r.ledger.mu.Lock()

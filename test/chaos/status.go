@@ -41,6 +41,7 @@ func (s stackStatus) serves() bool {
 type problem struct {
 	Kind, Subject, Text, Command string
 	ID, Code, Severity, Stack    string // empty in builds without problem codes
+	Advice                       struct{ Options []struct{ Command string } }
 }
 
 // query runs a command on n and decodes its JSON output. The exit code is ignored, because `status`
@@ -151,6 +152,20 @@ func (p *statusPage) commands() (found []string) {
 	}
 	if p.Machine != nil && strings.Contains(p.Machine.Text, restartCommand) {
 		found = append(found, restartCommand)
+	}
+	return found
+}
+
+// commandsToKeepData returns the option that loses the least data, for each first start that was cut short.
+func (p *statusPage) commandsToKeepData() (found []string) {
+	if p == nil {
+		return nil
+	}
+	for _, problem := range p.Problems {
+		options := problem.Advice.Options
+		if problem.Code == "data-incomplete" && len(options) > 0 && command.MatchString(options[0].Command) {
+			found = append(found, options[0].Command)
+		}
 	}
 	return found
 }
