@@ -191,6 +191,8 @@ func (ch *change) command(c Command) error {
 	case c.SetIdle != nil:
 		ch.setIdle(*c.SetIdle)
 		return nil
+	case c.SetPreviewAccess != nil:
+		return ch.setPreviewAccess(*c.SetPreviewAccess)
 	case c.NoteInputs != nil:
 		ch.noteInputs(*c.NoteInputs)
 		return nil

@@ -75,6 +75,9 @@ func (ch *change) openChange(c Command, next changelog.Change) error {
 	plan := cmp.Or(request.Plan, cmp.Or(c.Operate, &Operate{}).Approve)
 	for _, part := range next.Parts {
 		part.State.Outcome = cmp.Or(part.State.Outcome, changelog.Pending)
+		if part.To.Content != "" && len(part.Services) == 0 {
+			ch.notePreviewChange(part.Stack)
+		}
 		if part.NameTaken {
 			part.Ended = ch.now
 		}

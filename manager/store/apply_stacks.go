@@ -27,6 +27,14 @@ func (ch *change) acceptStacks(a AcceptStacks) error {
 		}
 	}
 	ch.putScaleEnds(a.ScaleEnds)
+	for _, s := range a.Stacks {
+		if record, _ := ch.view().Stack(s.Name); s.Removed && record.Preview != nil {
+			ch.dropPreviewIfEmpty(record.Preview.Source, record.Preview.Name)
+		}
+	}
+	if a.Preview != nil {
+		ch.putPreviewRequest(*a.Preview)
+	}
 	return nil
 }
 

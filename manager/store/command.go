@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
+	"github.com/gitswarm/gitswarm/internal/previewenv"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -86,6 +87,8 @@ type Command struct {
 
 	SetIdle *SetIdle `cbor:"200,keyasint,omitempty"` // the leader, or for whom a preview is to start again
 
+	SetPreviewAccess *previewenv.AccessUpdate `cbor:"500,keyasint,omitempty"` // operator, or the leader
+
 	AdoptVolume *AdoptVolume `cbor:"160,keyasint,omitempty"` // operator
 
 	KeepVolumes []swarm.VolumeID `cbor:"161,keyasint,omitempty"` // the leader: orphans that are needed again, and no longer expire
@@ -119,6 +122,8 @@ type AcceptStacks struct {
 	LogKeys         bool `cbor:"350,keyasint,omitempty"` // stacks that the command creates or renames get a LogKey
 
 	ScaleEnds []ScaleEnds `cbor:"375,keyasint,omitempty"`
+
+	Preview *previewenv.Record `cbor:"500,keyasint,omitempty"` // whose request the stacks were rendered from
 }
 
 // AcceptStack is one stack of a commit. With a Problem, Head is kept and

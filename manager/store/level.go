@@ -93,6 +93,8 @@ func (c Command) spares(field string) bool {
 		return true
 	case fieldOf[Decide]("Undisturbed"): // the budget is then checked only in the proposer's view
 		return true
+	case fieldOf[AcceptStacks]("Preview"): // the request is then inferred from the stacks
+		return true
 	case fieldOf[AcceptStack]("Retry"): // the content then stays quarantined
 		return true
 	case fieldOf[Operate]("PastBlocked"): // the variables then stay as they are

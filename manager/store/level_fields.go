@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"sync"
 
+	"github.com/gitswarm/gitswarm/internal/previewenv"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -386,6 +387,10 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.Endpoint]("Withheld"): swarm.ChangeLevel,
 		fieldOf[swarm.Rollout]("Handover"):  swarm.ChangeLevel,
 		fieldOf[swarm.Rollout]("Withdrawn"): swarm.ChangeLevel,
+
+		fieldOf[AcceptStacks]("Preview"):     previewenv.Level,
+		fieldOf[Command]("SetPreviewAccess"): previewenv.Level,
+		fieldOf[row]("Preview"):              previewenv.Level,
 
 		// These are only in snapshots.
 		fieldOf[meta]("Audits"):                        swarm.VariablesLevel,

@@ -12,6 +12,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/kv"
+	"github.com/gitswarm/gitswarm/internal/previewenv"
 	"github.com/gitswarm/gitswarm/internal/util/codec"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -59,6 +60,8 @@ type row struct {
 
 	Change  *changelog.Change  `cbor:"360,keyasint,omitempty"`
 	Segment *changelog.Segment `cbor:"375,keyasint,omitempty"`
+
+	Preview *previewenv.Record `cbor:"500,keyasint,omitempty"`
 
 	KV *kv.Record `cbor:"300,keyasint,omitempty"`
 }
@@ -108,6 +111,7 @@ func writeState(to io.Writer, txn *memdb.Txn) error {
 	writeTable(w, txn, tableTold, func(v *swarm.Told) row { return row{Told: v} })
 	writeTable(w, txn, tableBackupTargets, func(v *swarm.BackupTarget) row { return row{BackupTarget: v} })
 	writeTable(w, txn, tableStateBackups, func(v *swarm.StateBackup) row { return row{StateBackup: v} })
+	writeTable(w, txn, tablePreviews, func(v *previewenv.Record) row { return row{Preview: v} })
 	writeTable(w, txn, tableChanges, func(v *changelog.Change) row { return row{Change: v} })
 	for _, segment := range archiveIn(txn).segments {
 		w.row(row{Segment: segment})
@@ -354,6 +358,8 @@ func (r row) put(txn *memdb.Txn, tasks *tasks) error {
 		return txn.Insert(tableIssuers, r.Issuer)
 	case r.Receiver != nil:
 		return txn.Insert(tableReceivers, r.Receiver)
+	case r.Preview != nil:
+		return txn.Insert(tablePreviews, r.Preview)
 	case r.Told != nil:
 		return txn.Insert(tableTold, r.Told)
 	case r.Change != nil:

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/kv"
+	"github.com/gitswarm/gitswarm/internal/previewenv"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -129,6 +130,7 @@ func schema() *memdb.DBSchema {
 	table(s, tableKeyspaces, key[kv.Keyspace]{func(v *kv.Keyspace) string { return string(v.Stack) }})
 	table(s, tableAudit, key[numbered]{func(v *numbered) string { return eventKey(v.Number) }})
 	table(s, tableEvents, key[numbered]{func(v *numbered) string { return eventKey(v.Number) }})
+	table(s, tablePreviews, key[previewenv.Record]{func(v *previewenv.Record) string { return previewKey(v.Source, v.Name) }})
 	addChangeTables(s)
 	addArchiveTables(s)
 

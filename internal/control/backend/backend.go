@@ -9,6 +9,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/previewenv"
 	"github.com/gitswarm/gitswarm/internal/site/recovery"
 	"github.com/gitswarm/gitswarm/internal/usage"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -18,6 +19,7 @@ import (
 type View interface {
 	changelog.Reader
 	changelog.Archive
+	PreviewEnvironments() []previewenv.Preview
 	Build(id string) (swarm.Build, bool)
 	Builds() []swarm.Build // newest first
 	ClusterImages() []swarm.ClusterImage

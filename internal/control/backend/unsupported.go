@@ -9,6 +9,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/previewenv"
 	"github.com/gitswarm/gitswarm/internal/site/recovery"
 	"github.com/gitswarm/gitswarm/internal/usage"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
@@ -183,6 +184,8 @@ func (EmptyView) ClusterImages() []swarm.ClusterImage { return nil }
 func (EmptyView) BackupTargets() []swarm.BackupTarget { return nil }
 func (EmptyView) StateBackups() []swarm.StateBackup   { return nil }
 func (EmptyView) VolumeNames() []swarm.VolumeName     { return nil }
+
+func (EmptyView) PreviewEnvironments() []previewenv.Preview { return nil }
 
 func (EmptyView) RecentChanges() iter.Seq[*changelog.Change] {
 	return func(func(*changelog.Change) bool) {}

@@ -1,0 +1,13 @@
+package previewenv
+
+import "github.com/gitswarm/gitswarm/swarm"
+
+// Access is what admits visitors to a preview, apart from its password. Deployments leave it as it is.
+type Access struct{}
+
+// AccessUpdate replaces the Access of a preview.
+type AccessUpdate struct {
+	Source swarm.SourceID `cbor:"1,keyasint,omitempty"`
+	Name   string         `cbor:"2,keyasint,omitempty"`
+	Access Access         `cbor:"3,keyasint,omitzero"`
+}

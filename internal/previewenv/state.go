@@ -1,0 +1,101 @@
+package previewenv
+
+import (
+	"slices"
+
+	"github.com/gitswarm/gitswarm/internal/changelog"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// Phase is how far a preview has come with the requested commit.
+type Phase string
+
+// The phases.
+const (
+	Failed   Phase = "failed"
+	Building Phase = "building"
+	Starting Phase = "starting"
+	Stopped  Phase = "stopped" // or suspended, by an operator
+	Idle     Phase = "idle"    // it has run, and the next request starts it again
+	Running  Phase = "running"
+)
+
+// precedence lists the phases so that a preview has the first one that any of its stacks has.
+var precedence = []Phase{Failed, Building, Starting, Stopped, Idle, Running}
+
+// State is the result of a preview's request.
+type State struct {
+	Phase Phase
+
+	// Serving is the revision that all stacks have deployed. It differs from the requested one during an
+	// update and after a rollback. It is empty if a stack has none, or if the stacks differ.
+	Serving swarm.Revision
+
+	Stack swarm.StackName // that determines the phase
+	Cause changelog.Cause
+	Why   string // may quote a container's output, so it is not for the forge or for visitors
+}
+
+// State derives the state of the preview from its stacks.
+func (p Preview) State() (state State) {
+	for i, stack := range p.Stacks {
+		own := StateOf(stack)
+		serving := own.Serving
+		if i > 0 && serving.Commit() != state.Serving.Commit() {
+			serving = ""
+		}
+		if i == 0 || slices.Index(precedence, own.Phase) < slices.Index(precedence, state.Phase) {
+			state = own
+		}
+		state.Serving = serving
+	}
+	return state
+}
+
+// StateOf returns the state of one stack of a preview.
+func StateOf(stack swarm.StackRecord) State {
+	part := changelog.Follow(changelog.Commit, changelog.Part{To: stack.Head}, changelog.Stack{StackRecord: stack}).State
+	state := State{Phase: Starting, Serving: stack.Healthy.Revision, Stack: stack.Name, Cause: part.Cause, Why: part.Reason}
+	if stack.Healthy.Content != "" && stack.Healthy.Content == stack.Accepted.Content {
+		state.Serving = stack.Accepted.Revision // the commit has left the stack as it was
+	}
+	switch {
+	case part.Outcome.Failure():
+		state.Phase = Failed
+	case part.Cause == changelog.Building:
+		state.Phase = Building
+	case stack.Frozen():
+		state.Phase = Stopped
+	case part.Cause == changelog.Settling && stack.Rollout.Phase == swarm.PhaseHealthy && stack.IsIdle():
+		state.Phase = Idle
+	case part.Cause == changelog.Settling && stack.Rollout.Phase == swarm.PhaseHealthy:
+		state.Phase, state.Cause, state.Why = Failed, changelog.Down, "it was deployed, but is now "+stack.Told
+	case part.Outcome == changelog.Succeeded && stack.IsIdle():
+		state.Phase = Idle
+	case part.Outcome == changelog.Succeeded:
+		state.Phase = Running
+	}
+	return state
+}
+
+// URLs returns the URLs of the preview. They are known before its images are built.
+func (p Preview) URLs(content func(swarm.Digest) *swarm.Stack) (urls []string) {
+	for _, stack := range p.Stacks {
+		revision := stack.Accepted
+		switch state := StateOf(stack); {
+		case stack.Healthy.Content != "" && (state.Phase == Failed || state.Phase == Building):
+			revision = stack.Healthy
+		case stack.AwaitsBuild():
+			revision = stack.Head
+		}
+		if revision.Content == "" {
+			continue
+		}
+		for _, url := range content(revision.Content).URLs() {
+			if !slices.Contains(urls, url) {
+				urls = append(urls, url)
+			}
+		}
+	}
+	return urls
+}
