@@ -165,6 +165,9 @@ func (t *loggedFaults) logNew(r routerExtras, log *slog.Logger) {
 func routingTable(services []swarm.AssignedService) *router.Table {
 	table := new(router.Table)
 	for _, s := range services {
+		if n := len(table.Previews); s.Preview != nil && (n == 0 || table.Previews[n-1].Stack != s.Preview.Stack) {
+			table.Previews = append(table.Previews, *s.Preview) // a stack's services are adjacent
+		}
 		older := slices.ContainsFunc(s.Backends, func(b swarm.Backend) bool { return len(b.Ports) > 0 })
 		byPort := make(map[uint16]map[swarm.TaskID]string)
 		for _, route := range s.Routes {

@@ -146,6 +146,8 @@ type AssignedService struct {
 
 	Split *TrafficSplit `cbor:"170,keyasint,omitempty"` // of a service with Routes, during a rollout
 
+	Preview *AssignedPreview `cbor:"540,keyasint,omitempty"` // of a preview's service with Routes
+
 	TakesPorts bool `cbor:"61,keyasint,omitempty"` // see StackRecord.TakesPorts
 	GivesPorts bool `cbor:"62,keyasint,omitempty"` // see StackRecord.GivesPorts
 }

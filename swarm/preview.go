@@ -24,6 +24,18 @@ type Preview struct {
 // request.
 func (r StackRecord) IsIdle() bool { return r.Preview != nil && !r.Preview.Idle.IsZero() }
 
+// AssignedPreview is what the reverse proxy knows about one stack of a preview. Visitors see all of
+// it but Access, so it holds no output of containers or builds.
+type AssignedPreview struct {
+	Stack   StackName     `cbor:"1,keyasint,omitempty"`
+	Source  SourceID      `cbor:"2,keyasint,omitempty"`
+	Name    string        `cbor:"3,keyasint,omitempty"`
+	Commit  string        `cbor:"4,keyasint,omitempty"` // the requested one
+	Phase   string        `cbor:"5,keyasint,omitempty"` // a previewenv.Phase
+	Command string        `cbor:"6,keyasint,omitempty"` // that explains the phase; may be empty
+	Access  PreviewAccess `cbor:"7,keyasint,omitzero"`
+}
+
 // Idling selects what nodes report about the requests to a preview's service. Managers use these
 // reports to scale the preview to zero and back up.
 type Idling int

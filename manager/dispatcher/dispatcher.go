@@ -264,7 +264,7 @@ func (d *Dispatcher) refresh(ctx context.Context, view *store.View, touched stor
 			}
 			return read.Facts
 		}
-		drawn[stack] = d.withDepths(ctx, view, stack, newStackParts(view, stack, facts))
+		drawn[stack] = d.withDepths(ctx, view, stack, withPreview(view, stack, newStackParts(view, stack, facts)))
 	}
 
 	d.mu.Lock()
@@ -318,6 +318,7 @@ func (d *Dispatcher) touched(view *store.View, touched store.Touched) (map[swarm
 	for _, stack := range touched.Stacks {
 		stacks[stack] = true
 	}
+	addPreviewStacks(view, touched, stacks)
 	if stacks[""] { // networks of the cluster: what they are decides where connections to a task enter
 		for network := range d.stacks.parts[""].networkIDs() {
 			maps.Copy(stacks, d.stacks.usedBy[network])

@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/previewenv"
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -99,6 +100,9 @@ func (s *session) partOf(b *stackIndex, stack swarm.StackName) swarm.Assignment 
 	part := b.parts[stack].part(s.node, b.isOn(s.node))
 	if s.level < swarm.ChangeLevel {
 		part = withoutStartups(part)
+	}
+	if s.level < previewenv.Level || !s.routes {
+		part = withoutPreviews(part)
 	}
 	if s.level < swarm.ConditionsLevel {
 		part = withoutLogOwners(part)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/util/h2"
 	"github.com/gitswarm/gitswarm/internal/util/http1"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // exchange holds the state of one proxied request and its response.
@@ -27,9 +28,10 @@ type exchange struct {
 	start      time.Time
 
 	route        *route
-	owner        connOwner // set if the request needs a private upstream connection
-	body         io.Reader // request body; nil if there is none
-	bufferedBody []byte    // the body, if it was read before choosing a replica
+	preview      *swarm.AssignedPreview // that the route belongs to; nil if there is none
+	owner        connOwner              // set if the request needs a private upstream connection
+	body         io.Reader              // request body; nil if there is none
+	bufferedBody []byte                 // the body, if it was read before choosing a replica
 
 	rawRequest   []byte // request as sent to an HTTP/1.1 upstream: the head and bufferedBody
 	streaming    bool   // the body is streamed, not buffered

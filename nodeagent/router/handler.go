@@ -63,7 +63,9 @@ func (s *Server) matchRoute(x *exchange) *response {
 	if resp := snap.acmeChallenge(x); resp != nil {
 		return resp
 	}
-	x.route = snap.index.find(x)
+	if x.route = snap.index.find(x); x.route != nil {
+		x.preview = snap.previews[x.route.Stack]
+	}
 	switch {
 	case x.route == nil:
 		return textResponse(404, fmt.Sprintf("No route matches %s%s.", x.hostName, x.path))

@@ -43,6 +43,7 @@ type snapshot struct {
 	trustedProxies prefixes
 	certs          *certStore
 	pages          []Page // sorted by digest
+	previews       map[swarm.StackName]*swarm.AssignedPreview
 }
 
 // NewServer returns a Server with no routes.
@@ -68,6 +69,10 @@ func (s *Server) loadTable(data []byte) error {
 
 func (s *Server) applyTable(t *Table) {
 	next := &snapshot{Settings: t.Settings, trustedProxies: t.Settings.Trusted, pages: t.Pages}
+	next.previews = make(map[swarm.StackName]*swarm.AssignedPreview, len(t.Previews))
+	for i := range t.Previews {
+		next.previews[t.Previews[i].Stack] = &t.Previews[i]
+	}
 	prev := s.current.Load()
 	if prev == nil {
 		prev = new(snapshot)

@@ -23,6 +23,8 @@ type Table struct {
 	Gone         *Gone         `cbor:"6,keyasint,omitempty"` // deltas only
 	Settings     *Settings     `cbor:"7,keyasint,omitempty"` // nil in a delta if unchanged
 	Pages        []Page        `cbor:"20,keyasint,omitempty"`
+
+	Previews []swarm.AssignedPreview `cbor:"540,keyasint,omitempty"`
 }
 
 // tableLevel is the version of the table format that this build supports. An older router ignores
@@ -70,6 +72,9 @@ type Page struct {
 func (p Page) key() swarm.Digest { return p.Digest }
 func byPage(a, b Page) int       { return cmp.Compare(a.Digest, b.Digest) }
 
+func previewKey(p swarm.AssignedPreview) swarm.StackName { return p.Stack }
+func byPreview(a, b swarm.AssignedPreview) int           { return cmp.Compare(a.Stack, b.Stack) }
+
 // Settings holds the router-wide options.
 type Settings struct {
 	Trusted    []netip.Prefix    `cbor:"1,keyasint,omitempty"`  // proxies whose PROXY protocol and X-Forwarded-* headers are trusted
@@ -90,6 +95,8 @@ type Gone struct {
 	Targets      []targetKey    `cbor:"2,keyasint,omitempty"`
 	Certificates []string       `cbor:"3,keyasint,omitempty"` // by Certificate.id
 	Pages        []swarm.Digest `cbor:"20,keyasint,omitempty"`
+
+	Previews []swarm.StackName `cbor:"540,keyasint,omitempty"`
 }
 
 type routeKey struct {
@@ -135,6 +142,7 @@ func (t *Table) sorted() *Table {
 	sorted.Targets = persistent.Sorted(t.Targets, byTarget)
 	sorted.Certificates = persistent.Sorted(t.Certificates, byCertificate)
 	sorted.Pages = persistent.Sorted(t.Pages, byPage)
+	sorted.Previews = persistent.Sorted(t.Previews, byPreview)
 	if sorted.Settings == nil {
 		sorted.Settings = new(Settings)
 	}
@@ -153,10 +161,11 @@ func (t *Table) diff(prev *Table) *Table {
 	delta.Targets, removed.Targets = diffList(prev.Targets, t.Targets, byTarget, Target.key)
 	delta.Certificates, removed.Certificates = diffList(prev.Certificates, t.Certificates, byCertificate, Certificate.id)
 	delta.Pages, removed.Pages = diffList(prev.Pages, t.Pages, byPage, Page.key)
+	delta.Previews, removed.Previews = diffList(prev.Previews, t.Previews, byPreview, previewKey)
 	if !reflect.DeepEqual(prev.Settings, t.Settings) {
 		delta.Settings = t.Settings
 	}
-	if len(removed.Routes)+len(removed.Targets)+len(removed.Certificates)+len(removed.Pages) > 0 {
+	if len(removed.Routes)+len(removed.Targets)+len(removed.Certificates)+len(removed.Pages)+len(removed.Previews) > 0 {
 		delta.Gone = &removed
 	}
 	if reflect.DeepEqual(delta, Table{Level: tableLevel, Change: true}) {
@@ -199,6 +208,7 @@ func decodeTable(data []byte, prev *Table) (*Table, error) {
 	t.Targets = mergeList(prev.Targets, t.Targets, removed.Targets, byTarget, Target.key)
 	t.Certificates = mergeList(prev.Certificates, t.Certificates, removed.Certificates, byCertificate, Certificate.id)
 	t.Pages = mergeList(prev.Pages, t.Pages, removed.Pages, byPage, Page.key)
+	t.Previews = mergeList(prev.Previews, t.Previews, removed.Previews, byPreview, previewKey)
 	t.Settings = cmp.Or(t.Settings, prev.Settings)
 	t.Change, t.Gone = false, nil
 	return t, nil
