@@ -379,6 +379,8 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.TaskStatus]("Incomplete"): swarm.ChangeLevel,
 		fieldOf[swarm.AssignedTask]("Startup"):  swarm.ChangeLevel,
 
+		fieldOf[swarm.AssignedService]("Preview"): previewenv.Level,
+
 		fieldOf[Command]("UpdateJoints"):    swarm.ChangeLevel,
 		fieldOf[AcceptStack]("Joint"):       swarm.ChangeLevel,
 		fieldOf[swarm.StackRecord]("Joint"): swarm.ChangeLevel,
