@@ -25,6 +25,9 @@ type Source struct {
 	Unreported string   `cbor:"192,keyasint,omitempty"` // why it does not take the status of a commit
 
 	Statuses StatusProgress `cbor:"370,keyasint,omitzero" json:",omitzero"`
+
+	// PreviewContext is the name of the commit statuses of previews. It is kept, because branch protection refers to it.
+	PreviewContext string `cbor:"520,keyasint,omitempty" json:",omitempty"`
 }
 
 // StatusProgress says which of a source's commit statuses are left to post, so that a new leader continues there.
@@ -46,7 +49,27 @@ type Review struct {
 	Text    string `cbor:"3,keyasint,omitempty"` // sum of the comment
 	Comment int64  `cbor:"4,keyasint,omitempty"` // its id at the forge
 	Preview string `cbor:"5,keyasint,omitempty"` // commit whose preview was started, or refused
-	Refused string `cbor:"6,keyasint,omitempty"` // why that commit has no preview
+	Refused string `cbor:"6,keyasint,omitempty"` // why that commit, or Declined, has no preview
+
+	Declined string `cbor:"520,keyasint,omitempty" json:",omitempty"` // commit for which a client's request was refused
+	Shared   bool   `cbor:"521,keyasint,omitempty" json:",omitempty"` // a share link of the preview may be on the forge
+
+	Last   ReviewPreview `cbor:"522,keyasint,omitzero" json:",omitzero"`
+	Status ReviewStatus  `cbor:"523,keyasint,omitzero" json:",omitzero"`
+}
+
+// ReviewPreview is what is remembered of a pull request's preview, to explain its absence later.
+type ReviewPreview struct {
+	Commit  string `cbor:"1,keyasint,omitempty"` // that it was requested to run
+	Expires int64  `cbor:"2,keyasint,omitempty"` // Unix time; zero once the preview is gone
+	Expired bool   `cbor:"3,keyasint,omitempty"` // it is gone, and was not removed early
+}
+
+// ReviewStatus is the newest commit status of a pull request's preview.
+type ReviewStatus struct {
+	Commit string `cbor:"1,keyasint,omitempty"`
+	State  string `cbor:"2,keyasint,omitempty"` // pending, success or failure
+	Sum    string `cbor:"3,keyasint,omitempty"` // of the whole status; empty until the forge has accepted it
 }
 
 // Discovery says which files of a repository are stacks.

@@ -89,7 +89,7 @@ func (s *Watches) syncWatches(ctx context.Context, sources []swarm.Source, watch
 // watchedFields returns source without the fields that do not affect its watch.
 func watchedFields(source swarm.Source) swarm.Source {
 	source.Status, source.Approved = swarm.SourceStatus{}, false
-	source.Reviews, source.Unreviewed, source.Unreported = nil, "", ""
+	source.Reviews, source.Unreviewed, source.Unreported, source.PreviewContext = nil, "", "", ""
 	source.Statuses = swarm.StatusProgress{}
 	return source
 }

@@ -208,6 +208,7 @@ func (ch *change) putSource(source swarm.Source) error {
 	}
 	old, known := get[swarm.Source](ch.txn, tableSources, string(source.ID))
 	source.Status, source.Reviews, source.Unreviewed, source.Unreported = old.Status, old.Reviews, old.Unreviewed, old.Unreported
+	source.PreviewContext = old.PreviewContext
 	source.Proposals, source.Statuses = old.Proposals, old.Statuses
 	source.Approved = source.Approved || old.Approved
 	if known {

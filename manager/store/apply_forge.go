@@ -29,6 +29,7 @@ func (ch *change) noteForge(n NoteForge) error {
 	if n.Unreported != nil {
 		source.Unreported = *n.Unreported
 	}
+	source.PreviewContext = cmp.Or(n.PreviewContext, source.PreviewContext)
 	put(ch.txn, tableSources, source)
 	ch.marks.source(n.Source)
 	return nil

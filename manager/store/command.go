@@ -191,6 +191,8 @@ type NoteForge struct {
 	Unreported *string `cbor:"5,keyasint,omitempty"` // likewise
 
 	Statuses *swarm.StatusProgress `cbor:"370,keyasint,omitempty"` // likewise
+
+	PreviewContext string `cbor:"520,keyasint,omitempty"` // empty: it stays
 }
 
 // Decide is a Decision with what the allocator and the scheduler added.

@@ -394,6 +394,13 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[Command]("SetPreviewAccess"): previewenv.Level,
 		fieldOf[row]("Preview"):              previewenv.Level,
 
+		fieldOf[NoteForge]("PreviewContext"):    previewenv.Level,
+		fieldOf[swarm.Source]("PreviewContext"): previewenv.Level,
+		fieldOf[swarm.Review]("Declined"):       previewenv.Level,
+		fieldOf[swarm.Review]("Shared"):         previewenv.Level,
+		fieldOf[swarm.Review]("Last"):           previewenv.Level,
+		fieldOf[swarm.Review]("Status"):         previewenv.Level,
+
 		// These are only in snapshots.
 		fieldOf[meta]("Audits"):                        swarm.VariablesLevel,
 		fieldOf[row]("Registry"):                       8,
