@@ -69,6 +69,11 @@ func digestOf(view *store.View) swarm.Digest {
 	cluster, _ := view.Cluster()
 	parts := []any{cluster.Version, view.Secrets(), view.AgeKeys(), view.Registries(), view.Tokens(), view.BackupTargets(), view.Receivers()}
 	parts = append(parts, view.AllVariables())
+	for _, generated := range view.AllGenerated() {
+		if generated.Preview == "" {
+			parts = append(parts, generated.Stack, generated.Content)
+		}
+	}
 	for _, source := range view.Sources() {
 		parts = append(parts, source.ID, source.URL, source.Branch, source.Path, source.Credential, source.Approved, source.Suspended)
 	}

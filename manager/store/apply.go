@@ -139,6 +139,8 @@ func (ch *change) command(c Command) error {
 		return ch.dropSecret(*c.DropSecret)
 	case c.PutVariables != nil:
 		return ch.putVariables(*c.PutVariables)
+	case c.PutGenerated != nil:
+		return ch.putGenerated(*c.PutGenerated)
 	case c.PutBackup != nil:
 		return ch.putBackup(*c.PutBackup)
 	case c.DropBackup != nil:

@@ -293,6 +293,7 @@ func (ch *change) gone(record swarm.StackRecord) {
 	}
 	remove(ch.txn, tableStacks, record)
 	ch.orphanKeyspace(record)
+	ch.dropPreviewGenerated(record.Name)
 }
 
 // reportStatus writes what agents said. States only grow and an ended task

@@ -48,6 +48,11 @@ func (ch *change) acceptStack(source swarm.SourceID, s AcceptStack, automaticDri
 	if known && !s.Removed && (record.Preview == nil) != (s.Preview == nil) {
 		return fmt.Errorf("stack %q: a preview and a regular stack cannot share a name: %w", s.Name, ErrStale)
 	}
+	if s.Generated != nil {
+		if err := ch.putGenerated(*s.Generated); err != nil {
+			return err
+		}
+	}
 	gate := ch.gateFor(source, record, s)
 	if s.Was != "" && s.Transfer == nil && record.Transfer == nil && s.Problem == nil && gate == nil && record.Accepted.Content == "" {
 		if former, there := ch.rename(s.Was, s.Name); there {
@@ -186,6 +191,7 @@ func (ch *change) renameStack(from, to swarm.StackName) (swarm.StackRecord, bool
 	}
 	remove(ch.txn, tableStacks, record)
 	ch.marks.stack(from)
+	ch.renameGenerated(record, to)
 	record.Name = to
 	if ch.recorded || ch.meta.Changes > 0 {
 		names := make(map[swarm.StackName]uint64)

@@ -55,6 +55,7 @@ type Command struct {
 	DropSecret *ExternalSecret `cbor:"115,keyasint,omitempty"` // operator; its Kind and Name
 
 	PutVariables *PutVariables `cbor:"255,keyasint,omitempty"` // operator
+	PutGenerated *PutGenerated `cbor:"530,keyasint,omitempty"` // operator, or time
 
 	PutBackup  *swarm.Backup `cbor:"130,keyasint,omitempty"` // the leader: it begins, or has ended
 	DropBackup *swarm.Backup `cbor:"131,keyasint,omitempty"` // the leader, once its file is gone; its Volume and ID
@@ -153,6 +154,8 @@ type AcceptStack struct {
 	KeepsSpread bool `cbor:"130,keyasint,omitempty"` // sets StackRecord.KeepsSpread if Head is a new revision
 
 	Transfer *swarm.Transfer `cbor:"161,keyasint,omitempty"` // that Head needs
+
+	Generated *PutGenerated `cbor:"530,keyasint,omitempty"` // the values that Head was rendered with, if they are not stored yet
 
 	Applied *swarm.Applied `cbor:"140,keyasint,omitempty"` // by hand, and by whom; the command's Source is empty then
 	Preview *swarm.Preview `cbor:"160,keyasint,omitempty"` // it is one of a pull request; likewise

@@ -191,6 +191,10 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[Command]("PutVariables"):     swarm.VariablesLevel,
 		fieldOf[swarm.Rendered]("Variables"): swarm.VariablesLevel,
 
+		fieldOf[Command]("PutGenerated"):  previewenv.Level,
+		fieldOf[AcceptStack]("Generated"): previewenv.Level,
+		fieldOf[row]("Generated"):         previewenv.Level,
+
 		fieldOf[Issuer]("EABKeyID"):                      swarm.IngressLevel,
 		fieldOf[swarm.CertificateSettings]("EABKeyID"):   swarm.IngressLevel,
 		fieldOf[swarm.CertificateSettings]("EABHMACKey"): swarm.IngressLevel,
@@ -344,6 +348,7 @@ var since = sync.OnceValue(func() map[string]int {
 
 		fieldOf[swarm.Rendered]("Uses"): swarm.ChangeLevel,
 		"variables.Set.Repeated":        swarm.ChangeLevel,
+		"variables.Set.Generate":        swarm.ChangeLevel,
 		fieldOf[AcceptStack]("Retry"):   swarm.ChangeLevel,
 
 		fieldOf[AcceptStack]("KeepsBuildFailure"): swarm.ChangeLevel,

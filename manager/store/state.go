@@ -47,6 +47,7 @@ type row struct {
 	VolumeName *swarm.VolumeName `cbor:"161,keyasint,omitempty"`
 
 	Variables *Variables `cbor:"255,keyasint,omitempty"`
+	Generated *Generated `cbor:"530,keyasint,omitempty"`
 	Audit     *numbered  `cbor:"285,keyasint,omitempty"`
 
 	BackupTarget *swarm.BackupTarget `cbor:"135,keyasint,omitempty"`
@@ -103,6 +104,7 @@ func writeState(to io.Writer, txn *memdb.Txn) error {
 	writeTable(w, txn, tableAgeKeys, func(v *AgeKey) row { return row{AgeKey: v} })
 	writeTable(w, txn, tableSecrets, func(v *ExternalSecret) row { return row{Secret: v} })
 	writeTable(w, txn, tableVariables, func(v *Variables) row { return row{Variables: v} })
+	writeTable(w, txn, tableGenerated, func(v *Generated) row { return row{Generated: v} })
 	writeTable(w, txn, tableBackups, func(v *swarm.Backup) row { return row{Backup: v} })
 	writeTable(w, txn, tableRestores, func(v *swarm.Restore) row { return row{Restore: v} })
 	writeTable(w, txn, tableCertificates, func(v *swarm.HostCertificate) row { return row{Certificate: v} })
@@ -344,6 +346,8 @@ func (r row) put(txn *memdb.Txn, tasks *tasks) error {
 		return txn.Insert(tableSecrets, r.Secret)
 	case r.Variables != nil:
 		return txn.Insert(tableVariables, r.Variables)
+	case r.Generated != nil:
+		return txn.Insert(tableGenerated, r.Generated)
 	case r.Backup != nil:
 		return txn.Insert(tableBackups, r.Backup)
 	case r.Restore != nil:

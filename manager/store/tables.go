@@ -119,6 +119,7 @@ func schema() *memdb.DBSchema {
 	table(s, tableAgeKeys, key[AgeKey]{func(v *AgeKey) string { return v.Recipient }})
 	table(s, tableSecrets, key[ExternalSecret]{func(v *ExternalSecret) string { return secretKey(v.Kind, v.Name) }})
 	table(s, tableVariables, key[Variables]{func(v *Variables) string { return variablesKey(v.Stack, v.Preview) }})
+	table(s, tableGenerated, key[Generated]{func(v *Generated) string { return variablesKey(v.Stack, v.Preview != "") }})
 	table(s, tableBackups, key[swarm.Backup]{func(v *swarm.Backup) string { return backupKey(v.Volume, v.ID) }})
 	table(s, tableRestores, key[swarm.Restore]{func(v *swarm.Restore) string { return backupKey(v.Volume, v.ID) }})
 	table(s, tableBackupTargets, key[swarm.BackupTarget]{func(v *swarm.BackupTarget) string { return v.Name }})

@@ -86,6 +86,7 @@ func (ch *change) writeVariables(next Variables) {
 
 // assignVariables makes source to the owner of the variables that a stack gets under source from.
 func (ch *change) assignVariables(stack swarm.StackName, from, to swarm.SourceID) {
+	ch.assignGenerated(stack, from, to)
 	for _, preview := range []bool{false, true} {
 		if content := ch.variables(from, stack, preview); content != "" {
 			ch.writeVariables(Variables{Stack: stack, Preview: preview, Content: content, Source: to})

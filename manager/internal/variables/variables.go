@@ -36,6 +36,9 @@ type Set struct {
 	At      time.Time        `cbor:"4,keyasint,omitzero"`
 
 	Repeated bool `cbor:"5,keyasint,omitempty"` // it has the values of its predecessor, which were not deployed
+
+	// Generate lists the variables that may be generated although the stack has data, sorted.
+	Generate []string `cbor:"530,keyasint,omitempty"`
 }
 
 // A Value is one variable.
