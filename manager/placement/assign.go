@@ -12,6 +12,9 @@ import (
 // endpoints, and gives each new or unscheduled task a node and addresses.
 func (p *Placer) Assign(view *store.View, stackView reconciler.View, decide *store.Decide) {
 	if !hasStarted(stackView, decide.Decision) {
+		if stackView.Record.Preview != nil {
+			p.setLacking(stackView.Record.Name, p.routeEarly(view, stackView, decide))
+		}
 		return
 	}
 	effective, waiting, phase := stackView, rolloutWaiting(stackView, decide.Decision), stackView.Record.Rollout.Phase
@@ -57,7 +60,7 @@ func lastHealthyView(stackView reconciler.View) reconciler.View {
 }
 
 // hasStarted reports whether the stack has any tasks that need addresses. Nothing is allocated
-// while its first rollout is waiting.
+// while its first rollout is waiting, except the routes of a preview.
 func hasStarted(stackView reconciler.View, decision swarm.Decision) bool {
 	return len(decision.Create) > 0 || len(decision.Desire) > 0 || len(stackView.Tasks) > 0 || stackView.Record.Rollout.Handover.Ready
 }
