@@ -34,7 +34,7 @@ func (x *exchange) maintenanceResponse() *response {
 }
 
 // withCustomPage applies the route's maintenance or error page to resp. If it replaces resp, it
-// finishes the original.
+// finishes the original. It also reports a preview's status as replaced, so that it is not cached either.
 func (s *snapshot) withCustomPage(x *exchange, resp *response) (_ *response, replaced bool) {
 	if resp.Status < 400 || x.route == nil {
 		return resp, false
@@ -50,8 +50,8 @@ func (s *snapshot) withCustomPage(x *exchange, resp *response) (_ *response, rep
 		return resp, false
 	case x.inMaintenance(): // whatever the error, since the forward auth service may be stopped too
 		resp, page, replaced = x.maintenanceResponse(), cmp.Or(x.route.Maintenance.Page, page), true
-	case strings.HasPrefix(resp.Fields.Get("Content-Type"), "text/html"): // an idle preview's page, which reloads itself
-		return resp, false
+	case resp.isStatus: // unlike the route's page, it reloads itself
+		return resp, true
 	}
 	at, found := slices.BinarySearchFunc(s.pages, Page{Digest: page}, byPage)
 	if !found || !x.acceptsHTML() {

@@ -67,6 +67,8 @@ type response struct {
 	*http1.Head
 	body   io.Reader      // nil if there is no body
 	source responseSource // nil if the router generated the response
+
+	isStatus bool // it shows the status of a preview
 }
 
 // responseSource is the upstream side of a proxied response.

@@ -180,13 +180,3 @@ func TestHeaderRuleNeedsNameAndValueOfOneField(t *testing.T) {
 		}
 	}
 }
-
-func TestStartingPageIsNeverCached(t *testing.T) {
-	for accept, mediaType := range map[string]string{"text/html": "text/html", "*/*": "text/plain"} {
-		x := &exchange{Head: http1.Head{Method: "GET", Fields: http1.Fields{{Name: "Accept", Value: accept}}}}
-		f := x.startingPage().Fields
-		if f.Get("Cache-Control") != "no-store" || f.Get("Retry-After") == "" || !strings.HasPrefix(f.Get("Content-Type"), mediaType) {
-			t.Errorf("Accept %s: got %v", accept, f)
-		}
-	}
-}

@@ -4,7 +4,6 @@ import (
 	"maps"
 	"net/http"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -20,7 +19,6 @@ const (
 	browserWaitTimeout  = 5 * time.Second  // browsers then get a page that reloads itself
 	clientWaitTimeout   = 30 * time.Second // other clients then get a 503 with Retry-After
 	maxWaitingRequests  = 100              // concurrent waiting requests per service
-	startingTitle       = "This preview is starting"
 )
 
 // activity tracks requests to one service of a preview.
@@ -28,6 +26,7 @@ type activity struct {
 	lastRequest   atomic.Int64 // last request or idle state change, in Unix nanoseconds
 	waiting       atomic.Int32 // number of requests waiting for a replica
 	wakeRequested atomic.Bool  // a request for the idle preview has not been reported to the daemon yet
+	hasServed     atomic.Bool  // a replica has responded
 }
 
 // setIdling updates the pool's idle state and wakes waiting requests.
@@ -51,6 +50,13 @@ func (p *pool) setIdling(state swarm.Idling, now time.Time) {
 func (p *pool) recordRequest(now int64) {
 	if p.current.Load().idling != 0 {
 		p.activity.lastRequest.Store(now)
+	}
+}
+
+// recordResponse records that a replica has responded.
+func (p *pool) recordResponse() {
+	if !p.activity.hasServed.Load() { // all cores share the cache line
+		p.activity.hasServed.Store(true)
 	}
 }
 
@@ -78,25 +84,7 @@ func (x *exchange) waitForStart(set *replicaSet) bool {
 // fromBrowser reports whether the request looks like a browser navigation, which can be served a
 // page that reloads itself.
 func (x *exchange) fromBrowser() bool {
-	return x.Method == http.MethodGet && strings.Contains(x.Fields.Get("Accept"), "text/html")
-}
-
-const startingHTML = `<!doctype html>
-<html lang="en"><head><meta charset="utf-8"><meta http-equiv="refresh" content="1"><title>` + startingTitle + `</title></head>
-<body><p>` + startingTitle + ` after being idle. This page reloads automatically.</p></body></html>
-`
-
-// startingPage returns the 503 response that is sent when a request gives up waiting for a preview
-// to start.
-func (x *exchange) startingPage() *response {
-	resp := textResponse(http.StatusServiceUnavailable, startingTitle+" after being idle. Try again in a moment.")
-	resp.Fields.Add("Retry-After", "5")
-	resp.Fields.Add("Cache-Control", "no-store")
-	if x.fromBrowser() {
-		resp.Fields.Set("Content-Type", "text/html; charset=utf-8")
-		resp.Length, resp.body = int64(len(startingHTML)), strings.NewReader(startingHTML)
-	}
-	return resp
+	return x.Method == http.MethodGet && x.acceptsHTML()
 }
 
 // previewsToWake returns the idle previews that have waiting requests or received a request since

@@ -88,7 +88,7 @@ func TestStartingPageIsServedWhenQueueIsFull(t *testing.T) {
 		t.Errorf("browser got %s", text)
 	}
 	code, head, text = h.getPreview("secret", "*/*")
-	if code != 503 || head.Get("Retry-After") == "" || strings.Contains(text, "<") || !strings.Contains(text, startingTitle) {
+	if code != 503 || head.Get("Retry-After") == "" || strings.Contains(text, "<") || !strings.Contains(text, "This preview is waking up") {
 		t.Errorf("non-browser client got %s", text)
 	}
 }

@@ -39,6 +39,7 @@ func (x *exchange) proxy() *response {
 		x.connected = x.connected || !errors.Is(err, errDialFailed)
 		if err == nil {
 			r.recordSuccess()
+			x.route.pool.recordResponse()
 			x.setStickyCookie(resp)
 			return resp
 		}
@@ -53,8 +54,8 @@ func (x *exchange) proxy() *response {
 			break
 		}
 	}
-	if (lastErr == nil || errors.Is(lastErr, errDialFailed)) && x.route.pool.current.Load().isIdleOrStarting(time.Now()) {
-		return x.startingPage()
+	if status, applies := x.previewStatus(lastErr); applies {
+		return status.response(x)
 	}
 	return x.errorResponse(lastErr)
 }
@@ -153,6 +154,9 @@ func (x *exchange) waitForReplica() bool {
 	set := x.route.pool.current.Load()
 	if len(set.all) == 0 && set.isIdleOrStarting(time.Now()) {
 		return x.waitForStart(set)
+	}
+	if !x.replicaMayFollow() {
+		return false
 	}
 	timeout := cmp.Or(x.route.QueueTimeout, replicaWaitTimeout)
 	delay, since := timeout, set.emptySince.UnixNano()
