@@ -64,6 +64,7 @@ type kind struct {
 	pulls      pullPaths
 
 	redirectsOnlyReads bool // other requests for a moved repository get status 405
+	hasPipelines       bool // a commit has separate statuses in each of its pipelines, and each pipeline belongs to a ref
 }
 
 func bearer(secret string) (string, string) { return "Authorization", "Bearer " + secret }
@@ -74,10 +75,10 @@ func token(secret string) (string, string)  { return "Authorization", "token " +
 const gitlabStatusPermission = "the api scope and a role that can merge into the branch (Maintainer if it is protected, otherwise Developer)"
 
 var kinds = map[string]kind{
-	"github":  {bearer, "/commits/%s/status?per_page=%d&page=%d", "failure", "error", "\"Commit statuses: write\", or the scope repo:status", githubPulls, false},
-	"gitlab":  {bearer, "/repository/commits/%s/statuses?per_page=%d&page=%d", "failed", "canceled", gitlabStatusPermission, gitlabPulls, true},
-	"gitea":   {token, "/commits/%s/status?limit=%d&page=%d", "failure", "error", "the scope write:repository", giteaPulls, false},
-	"forgejo": {token, "/commits/%s/status?limit=%d&page=%d", "failure", "error", "the scope write:repository", forgejoPulls, false},
+	"github":  {bearer, "/commits/%s/status?per_page=%d&page=%d", "failure", "error", "\"Commit statuses: write\", or the scope repo:status", githubPulls, false, false},
+	"gitlab":  {bearer, "/repository/commits/%s/statuses?per_page=%d&page=%d", "failed", "canceled", gitlabStatusPermission, gitlabPulls, true, true},
+	"gitea":   {token, "/commits/%s/status?limit=%d&page=%d", "failure", "error", "the scope write:repository", giteaPulls, false, false},
+	"forgejo": {token, "/commits/%s/status?limit=%d&page=%d", "failure", "error", "the scope write:repository", forgejoPulls, false, false},
 }
 
 // ErrUnknown is returned when the forge type cannot be detected from the host name and must be
@@ -133,12 +134,20 @@ type statusResponse struct {
 	State       string `json:"state"`  // GitHub only
 	Status      string `json:"status"` // all other forges
 	Description string `json:"description"`
+	URL         string `json:"target_url"`
+	ID          int64  `json:"id"`
 }
 
 // Status returns the commit status that is currently posted under the name r.Name, or the zero
 // value if there is none.
 func (r *Repository) Status(ctx context.Context, commit string) (CommitState, error) {
-	seen := 0
+	state, _, err := r.StatusWithURL(ctx, commit)
+	return state, err
+}
+
+// StatusWithURL is like Status, and also returns the status's link.
+func (r *Repository) StatusWithURL(ctx context.Context, commit string) (state CommitState, link string, err error) {
+	seen, newest := 0, int64(-1)
 	for page := 1; page <= maxPages; page++ {
 		var statuses []statusResponse
 		more := false
@@ -154,18 +163,18 @@ func (r *Repository) Status(ctx context.Context, commit string) (CommitState, er
 			return err
 		})
 		if err != nil {
-			return CommitState{}, hintMissingCommit(err, commit)
+			return CommitState{}, "", hintMissingCommit(err, commit)
 		}
 		for _, s := range statuses {
-			if strings.EqualFold(cmp.Or(s.Context, s.Name), r.Name) {
-				return CommitState{State: r.state(cmp.Or(s.State, s.Status)), Text: s.Description}, nil
+			if strings.EqualFold(cmp.Or(s.Context, s.Name), r.Name) && s.ID > newest {
+				state, link, newest = CommitState{State: r.state(cmp.Or(s.State, s.Status)), Text: s.Description}, s.URL, s.ID
 			}
 		}
-		if !more {
+		if !more || newest >= 0 && !r.kind.hasPipelines {
 			break
 		}
 	}
-	return CommitState{}, nil
+	return state, link, nil
 }
 
 // decodeStatuses parses either a JSON array of statuses or an object with a "statuses" field.
@@ -202,6 +211,10 @@ func Description(text string) string {
 type StatusOptions struct {
 	URL      string // of a page with details
 	Canceled bool   // with Failure: the deployment was abandoned
+
+	// Ref selects the pipeline on GitLab. Without it, GitLab takes the commit's newest pipeline, or else starts one
+	// for any branch that has the commit.
+	Ref string
 }
 
 // Set sets the commit's status for r.Name.
@@ -221,6 +234,9 @@ func (r *Repository) SetWith(ctx context.Context, commit string, status CommitSt
 	}
 	if options.URL != "" {
 		body["target_url"] = options.URL
+	}
+	if options.Ref != "" && r.kind.hasPipelines {
+		body["ref"] = options.Ref
 	}
 	_, err := r.call(ctx, request{method: http.MethodPost, path: "/statuses/" + commit, permission: r.kind.permission, body: body})
 	if errors.Is(err, errSameState) {

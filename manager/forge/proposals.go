@@ -43,22 +43,19 @@ const maxTitleLength = 255
 // proposalResponse has the union of all forges' fields.
 type proposalResponse struct {
 	pullResponse
-	Title   string `json:"title"`
 	Body    string `json:"body"`
 	HTMLURL string `json:"html_url"`
-	Merged  bool   `json:"merged"`
 
-	Description  string `json:"description"` // this and the following fields are GitLab's
-	WebURL       string `json:"web_url"`
-	SourceBranch string `json:"source_branch"`
+	Description string `json:"description"` // this and the following fields are GitLab's
+	WebURL      string `json:"web_url"`
 }
 
 func (r *Repository) toProposal(p proposalResponse) Proposal {
 	pull := r.toPullRequest(p.pullResponse)
 	return Proposal{
-		Number: pull.Number, Head: cmp.Or(p.Head.Ref, p.SourceBranch), Base: pull.Base, Commit: pull.Commit,
+		Number: pull.Number, Head: pull.Branch, Base: pull.Base, Commit: pull.Commit,
 		Title: p.Title, Body: cmp.Or(p.Body, p.Description), URL: cmp.Or(p.HTMLURL, p.WebURL),
-		Open: pull.Open, Merged: p.Merged || p.State == "merged",
+		Open: pull.Open, Merged: pull.Merged,
 	}
 }
 

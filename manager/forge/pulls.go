@@ -58,6 +58,13 @@ type PullRequest struct {
 	Fork   bool   // the head is not a branch of this repository, so the author may lack push access
 	Base   string // target branch
 	Open   bool
+	Merged bool
+	Branch string // head branch
+	Draft  bool
+	Author string // user name
+	Bot    bool   // the author is a bot
+
+	labels string // one per line, so that the type stays comparable
 }
 
 // pullResponse is a pull request in an API response. It has the union of all forges' fields.
@@ -66,12 +73,19 @@ type pullResponse struct {
 	State  string     `json:"state"` // "open", or "opened" on GitLab
 	Head   pullBranch `json:"head"`
 	Base   pullBranch `json:"base"`
+	Title  string     `json:"title"`
+	Merged bool       `json:"merged"`
+	Draft  *bool      `json:"draft"`
+	Labels []label    `json:"labels"`
+	User   account    `json:"user"`
 
-	IID          int    `json:"iid"` // this and the following fields are GitLab's
-	SHA          string `json:"sha"`
-	TargetBranch string `json:"target_branch"`
-	Source       int64  `json:"source_project_id"` // null if the project was deleted
-	Target       int64  `json:"target_project_id"`
+	IID          int     `json:"iid"` // this and the following fields are GitLab's
+	SHA          string  `json:"sha"`
+	Author       account `json:"author"`
+	SourceBranch string  `json:"source_branch"`
+	TargetBranch string  `json:"target_branch"`
+	Source       int64   `json:"source_project_id"` // null if the project was deleted
+	Target       int64   `json:"target_project_id"`
 }
 
 // pullBranch is the head or base branch of a pull request.
@@ -89,10 +103,13 @@ func (r *Repository) toPullRequest(p pullResponse) PullRequest {
 	// HEAD:refs/for/main". Gitea lists such a pull request as coming from this repository. It can
 	// be recognized by its head branch, which starts with "refs/pull/".
 	noBranch := strings.HasPrefix(p.Head.Ref, "refs/pull/")
+	author := cmp.Or(p.User, p.Author)
 	return PullRequest{
 		Number: number, Commit: cmp.Or(p.Head.SHA, p.SHA), Ref: fmt.Sprintf(r.kind.pulls.head, number),
 		Fork: noBranch || p.Head.Repo.ID != p.Base.Repo.ID || p.Source != p.Target,
 		Base: cmp.Or(p.Base.Ref, p.TargetBranch), Open: strings.HasPrefix(p.State, "open"),
+		Merged: p.Merged || p.State == "merged", Branch: cmp.Or(p.Head.Ref, p.SourceBranch),
+		Draft: p.isDraft(), Author: author.name(), Bot: author.isBot(), labels: joinLabels(p.Labels),
 	}
 }
 

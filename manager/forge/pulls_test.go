@@ -40,7 +40,7 @@ func TestListOpenPullRequests(t *testing.T) {
 		}
 		last := open.All[117:]
 		ref := map[string]string{"gitlab": "refs/merge-requests/1/head"}[forge.Kind]
-		if want := (PullRequest{Number: 1, Commit: "c1", Ref: cmp.Or(ref, "refs/pull/1/head"), Base: "main", Open: true}); last[1] != want {
+		if want := (PullRequest{Number: 1, Commit: "c1", Ref: cmp.Or(ref, "refs/pull/1/head"), Base: "main", Open: true, Branch: "fix"}); last[1] != want {
 			t.Errorf("got %+v, want %+v", last[1], want)
 		}
 		if !last[0].Fork || last[0].Number != 2 {

@@ -30,8 +30,10 @@ type Forge struct {
 	pulls         []Pull
 	comments      []Note
 	lastID        int64
-	statuses      map[string][]Said // keyed by commit, oldest first
-	missingCommit string            // set by Forget
+	statuses      map[string][]Said    // keyed by commit, oldest first
+	targets       map[[2]string]Target // of the newest status, keyed by commit and context
+	visibility    string               // set by SetVisibility
+	missingCommit string               // set by Forget
 
 	requests      []string
 	counted       int       // requests that count against the rate limit
@@ -57,6 +59,9 @@ type Pull struct {
 	Closed       bool
 	Merged       bool // requires Closed
 	Title, Body  string
+	Draft        bool
+	Author       string // on GitHub, a name that ends in "[bot]" is an app's
+	Labels       string // separated by commas
 }
 
 // Note is a comment on a pull request.
@@ -74,6 +79,13 @@ func (f *Forge) Open(pull Pull) {
 	f.pulls = slices.DeleteFunc(f.pulls, func(p Pull) bool { return p.Number == pull.Number })
 	f.pulls = append(f.pulls, pull)
 	slices.SortFunc(f.pulls, func(a, b Pull) int { return b.Number - a.Number })
+}
+
+// SetVisibility makes the repository "private", "internal" or "public", which it is at first.
+func (f *Forge) SetVisibility(visibility string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.visibility = visibility
 }
 
 // Comment adds a comment as another user and returns its ID.

@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"unicode/utf8"
 )
 
@@ -28,6 +29,7 @@ func routes(kind string) []route {
 	}
 	anchored := func(pattern string) *regexp.Regexp { return regexp.MustCompile("^" + pattern + "$") }
 	return []route{
+		{http.MethodGet, anchored(""), (*Forge).getRepository},
 		{http.MethodGet, anchored(pulls), (*Forge).listPulls},
 		{http.MethodGet, anchored(pulls + `/(\d+)`), (*Forge).getPull},
 		{http.MethodPost, anchored(pulls), (*Forge).createPull},
@@ -88,6 +90,17 @@ func writeJSON(w http.ResponseWriter, code int, payload any) {
 
 func errorBody(message string) any { return map[string]any{"message": message} }
 
+func (f *Forge) getRepository(http.ResponseWriter, *http.Request, []string) (int, any) {
+	visibility := cmp.Or(f.visibility, "public")
+	switch f.Kind {
+	case "github":
+		return http.StatusOK, map[string]any{"visibility": visibility, "private": visibility != "public"}
+	case "gitlab":
+		return http.StatusOK, map[string]any{"visibility": visibility}
+	}
+	return http.StatusOK, map[string]any{"private": visibility == "private", "internal": visibility == "internal"}
+}
+
 func (f *Forge) listPulls(w http.ResponseWriter, r *http.Request, _ []string) (int, any) {
 	query := r.URL.Query()
 	open := map[string]string{"gitlab": "opened"}[f.Kind]
@@ -121,6 +134,14 @@ func (f *Forge) pullJSON(pull Pull) map[string]any {
 	if pull.Fork {
 		from = 2
 	}
+	names, labels := []any{}, []any{}
+	for name := range strings.FieldsFuncSeq(pull.Labels, func(r rune) bool { return r == ',' }) {
+		names, labels = append(names, name), append(labels, map[string]any{"name": name, "archived_at": nil})
+	}
+	user := map[string]any{"login": pull.Author}
+	if f.Kind == "github" && strings.HasSuffix(pull.Author, "[bot]") {
+		user["type"] = "Bot"
+	}
 	if f.Kind == "gitlab" {
 		if !pull.Closed {
 			state = "opened"
@@ -131,11 +152,12 @@ func (f *Forge) pullJSON(pull Pull) map[string]any {
 			"id": 1000 + pull.Number, "iid": pull.Number, "state": state, "sha": pull.Commit, "web_url": fmt.Sprintf("https://forge/merge_requests/%d", pull.Number),
 			"source_branch": pull.Branch, "target_branch": pull.Base, "source_project_id": from, "target_project_id": 1,
 			"title": pull.Title, "description": pull.Body,
+			"draft": pull.Draft, "labels": names, "author": map[string]any{"username": pull.Author},
 		}
 	}
 	return map[string]any{
 		"id": 1000 + pull.Number, "number": pull.Number, "state": state, "html_url": fmt.Sprintf("https://forge/pull/%d", pull.Number),
-		"title": pull.Title, "body": pull.Body, "merged": pull.Merged,
+		"title": pull.Title, "body": pull.Body, "merged": pull.Merged, "draft": pull.Draft, "labels": labels, "user": user,
 		"head": map[string]any{"ref": pull.Branch, "sha": pull.Commit, "repo": map[string]any{"id": from}},
 		"base": map[string]any{"ref": pull.Base, "sha": "", "repo": map[string]any{"id": 1}},
 	}

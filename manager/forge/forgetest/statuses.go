@@ -14,6 +14,19 @@ type Said struct {
 	Context, State, Text string
 }
 
+// Target is where a commit status links to, and the ref that it was posted for.
+type Target struct {
+	URL string `json:"target_url"`
+	Ref string `json:"ref"`
+}
+
+// Target returns the target of a commit's newest status with the given context.
+func (f *Forge) Target(commit, context string) Target {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.targets[[2]string{commit, context}]
+}
+
 // Statuses returns all statuses of a commit, oldest first.
 func (f *Forge) Statuses(commit string) []Said {
 	f.mu.Lock()
@@ -30,7 +43,7 @@ func (f *Forge) Say(commit string, status Said) {
 
 func (f *Forge) addStatus(commit string, status Said) {
 	if f.statuses == nil {
-		f.statuses = make(map[string][]Said)
+		f.statuses, f.targets = make(map[string][]Said), make(map[[2]string]Target)
 	}
 	f.statuses[commit] = append(f.statuses[commit], status)
 }
@@ -67,13 +80,16 @@ func (f *Forge) listStatuses(w http.ResponseWriter, r *http.Request, params []st
 
 // statusJSON returns status in the forge's response format.
 func (f *Forge) statusJSON(commit string, status Said) map[string]any {
+	fields := map[string]any{"description": status.Text, "target_url": f.targets[[2]string{commit, status.Context}].URL}
 	switch f.Kind {
 	case "github":
-		return map[string]any{"context": status.Context, "state": status.State, "description": status.Text}
+		fields["context"], fields["state"] = status.Context, status.State
 	case "gitlab":
-		return map[string]any{"name": status.Context, "status": status.State, "description": status.Text, "sha": commit}
+		fields["name"], fields["status"], fields["sha"] = status.Context, status.State, commit
+	default:
+		fields["context"], fields["status"] = status.Context, status.State
 	}
-	return map[string]any{"context": status.Context, "status": status.State, "description": status.Text}
+	return fields
 }
 
 // commitNotFound returns the forge's error response for an unknown commit.
@@ -88,7 +104,10 @@ func (f *Forge) commitNotFound() (int, any) {
 }
 
 func (f *Forge) createStatus(_ http.ResponseWriter, _ *http.Request, params []string) (int, any) {
-	var req struct{ State, Context, Description string }
+	var req struct {
+		State, Context, Description string
+		Target
+	}
 	_ = json.Unmarshal(f.body, &req) // already validated
 	status := Said{req.Context, req.State, req.Description}
 	before := slices.IndexFunc(f.latest(params[0]), func(s Said) bool { return s.Context == status.Context && s.State == status.State })
@@ -103,10 +122,13 @@ func (f *Forge) createStatus(_ http.ResponseWriter, _ *http.Request, params []st
 		return http.StatusUnprocessableEntity, map[string]any{"message": "Validation Failed", "errors": []any{map[string]any{
 			"resource": "Status", "code": "custom", "message": "This SHA and context has reached the maximum number of statuses.",
 		}}}
+	case f.Kind == "gitlab" && len(req.URL) > 255:
+		return http.StatusBadRequest, errorBody("target_url is too long (maximum is 255 characters)")
 	case f.Kind == "gitlab" && before >= 0 && status.State == "pending":
 		return http.StatusBadRequest, errorBody(`Cannot transition status via :enqueue from :pending (Reason(s): Status cannot transition via "enqueue")`)
 	}
 	f.addStatus(params[0], status)
+	f.targets[[2]string{params[0], status.Context}] = req.Target
 	f.maybeDropResponse()
 	if f.Kind == "gitlab" {
 		return http.StatusOK, f.statusJSON(params[0], status)
