@@ -26,6 +26,7 @@ func (s *site) withForge(kind, listing string) *forgetest.Forge {
 	}
 	s.config.Feedback = feedback.New(forges)
 	reviewer := feedback.NewReviewer(forges, previews)
+	reviewer.Links = previews
 	s.config.Reviews = reviewer
 	s.lead()
 	reviewer.Planner, previews.Stacks = s.manager, s.manager
@@ -89,7 +90,7 @@ func TestPullRequestGetsCommentAndPreviewUntilClosed(t *testing.T) {
 	s := newSite(t)
 	forge := s.withForge("gitea", allowPreviews+"pull_requests: {comment: true, preview: true, forge: gitea}\n")
 	pull := s.openPull(forge, forgetest.Pull{Number: 7}, map[string]string{"shop/compose.yaml": web("2", withData)})
-	first := s.waitForComment(forge, 7, "merged into `main@", "replace shop/web", "**The preview is running.**\n- https://pr-7.shop.example.org")
+	first := s.waitForComment(forge, 7, "merged into `main@", "replace shop/web", "**The preview is running.**", "It serves `"+pull.Commit[:7]+"`.\n\n- https://pr-7.shop.example.org")
 	s.waitForImage("pr-7-shop", "2")
 
 	s.openPull(forge, pull, map[string]string{"shop/compose.yaml": web("1", "    privileged: true\n")})

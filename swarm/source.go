@@ -68,7 +68,7 @@ type ReviewPreview struct {
 // ReviewStatus is the newest commit status of a pull request's preview.
 type ReviewStatus struct {
 	Commit string `cbor:"1,keyasint,omitempty"`
-	State  string `cbor:"2,keyasint,omitempty"` // pending, success or failure
+	State  string `cbor:"2,keyasint,omitempty"` // pending, success, failure or canceled
 	Sum    string `cbor:"3,keyasint,omitempty"` // of the whole status; empty until the forge has accepted it
 }
 

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -24,7 +25,7 @@ const minWriteInterval = time.Second
 func (r *round) comment(ctx context.Context, action reviews.Action) (swarm.Review, error) {
 	review := action.Before
 	plan, err := r.plan(ctx, action.For)
-	if err != nil {
+	if r.pullState(review.Number).planFailed = err != nil; err != nil {
 		return review, err
 	}
 	marker, err := r.commentMarker(review.Number)
@@ -45,6 +46,34 @@ func (r *round) comment(ctx context.Context, action reviews.Action) (swarm.Revie
 	return review, nil
 }
 
+// amendComment replaces the text after the plan. It does not bring back a comment that a user has deleted.
+func (r *round) amendComment(ctx context.Context, review swarm.Review, text string) error {
+	marker, err := r.commentMarker(review.Number)
+	if err != nil {
+		return err
+	}
+	found, err := r.client.Comments(ctx, review.Number, marker)
+	at := slices.IndexFunc(found, func(c forge.Comment) bool { return c.ID == review.Comment })
+	if at < 0 {
+		return err
+	}
+	text = reviews.Amended(found[at].Text, text)
+	if strings.TrimSpace(text) == strings.TrimSpace(found[at].Text) {
+		return nil
+	}
+	if err := r.awaitWriteTurn(ctx); err != nil {
+		return err
+	}
+	defer r.noteWrite()
+	return r.client.EditComment(ctx, review.Number, forge.Comment{ID: review.Comment, Text: text})
+}
+
+func (r *round) awaitWriteTurn(ctx context.Context) error {
+	return sleep.For(ctx, time.Until(r.repo.lastWrite.Add(minWriteInterval)))
+}
+
+func (r *round) noteWrite() { r.repo.lastWrite = time.Now() }
+
 // commentMarker returns the hidden HTML comment that identifies this cluster's comment on a pull
 // request. The marker is derived from a cluster secret, so that other users cannot guess it and
 // post it first.
@@ -61,10 +90,10 @@ func (r *round) commentMarker(number int) (string, error) {
 // comment, it searches the existing comments for the marker. A previous leader may have posted the
 // comment and stopped before recording its ID.
 func (r *round) upsertComment(ctx context.Context, review swarm.Review, marker, text string) (id int64, err error) {
-	if err := sleep.For(ctx, time.Until(r.repo.lastWrite.Add(minWriteInterval))); err != nil {
+	if err := r.awaitWriteTurn(ctx); err != nil {
 		return 0, err
 	}
-	defer func() { r.repo.lastWrite = time.Now() }()
+	defer r.noteWrite()
 	var editErr error
 	if review.Comment != 0 {
 		editErr = r.client.EditComment(ctx, review.Number, forge.Comment{ID: review.Comment, Text: text})

@@ -1,6 +1,6 @@
 // Package feedback reports to the forge (such as GitHub or GitLab) of each source that enables it.
-// Reporter sets commit statuses. Reviewer comments on pull requests, and starts and removes their
-// previews.
+// Reporter sets commit statuses. Reviewer comments on pull requests, starts and removes their
+// previews, and sets the commit statuses of those.
 //
 // A status presents the record of its commit. The cluster stores which commits lack their final status.
 // A leader reads the status of each of them once before it posts, so it posts no duplicates.

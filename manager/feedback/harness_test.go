@@ -29,6 +29,8 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
+const previewTTL = 10 * time.Minute
+
 var errInjected = errors.New("injected failure")
 
 // harness connects a real store and blob store to an in-process forge, in a synctest bubble. It
@@ -43,12 +45,13 @@ type harness struct {
 	pushes     int
 	unrecorded bool // commits get no record, as before an upgrade
 
-	mu      sync.Mutex // guards the fields below
-	commits map[swarm.Revision]*gitsync.Commit
-	secrets map[string]swarm.Digest
-	calls   []string                               // calls of the fakes, forge requests and log lines
-	hooks   map[string]func(context.Context) error // keyed by call prefix
-	plan    control.PlanResult
+	mu          sync.Mutex // guards the fields below
+	commits     map[swarm.Revision]*gitsync.Commit
+	secrets     map[string]swarm.Digest
+	calls       []string                               // calls of the fakes, forge requests and log lines
+	hooks       map[string]func(context.Context) error // keyed by call prefix
+	plan        control.PlanResult
+	revocations int
 }
 
 func run(t *testing.T, test func(*testing.T, *harness)) {
@@ -167,7 +170,11 @@ func (h *harness) finishRollout(name swarm.StackName, phase swarm.Phase) {
 	h.t.Helper()
 	record, _ := h.Store.View().Stack(name)
 	rollout := &swarm.Rollout{ID: record.Rollout.ID + 1, To: record.Accepted, Phase: phase, Why: "container output"}
-	h.propose(store.Command{Decide: &store.Decide{Decision: swarm.Decision{Stack: name, Version: record.Version, Rollout: rollout}}})
+	decision := swarm.Decision{Stack: name, Version: record.Version, Rollout: rollout}
+	if record.Preview != nil && phase == swarm.PhaseHealthy {
+		decision.Healthy = &record.Accepted
+	}
+	h.propose(store.Command{Decide: &store.Decide{Decision: decision}})
 }
 
 // lead runs a Lead method until stop is called or the test ends.
@@ -203,7 +210,7 @@ func (h *harness) locked(fn func()) {
 	fn()
 }
 
-// hook runs fn in every call that starts with prefix. The call fails if fn returns an error.
+// hook runs fn in every call that starts with prefix, or equals it up to a final newline. The call fails if fn returns an error.
 func (h *harness) hook(prefix string, fn func(context.Context) error) {
 	h.locked(func() { h.hooks[prefix] = fn })
 }
@@ -224,7 +231,7 @@ func (h *harness) called(ctx context.Context, words ...any) error {
 	h.locked(func() {
 		h.calls = append(h.calls, call)
 		for prefix, fn := range h.hooks {
-			if strings.HasPrefix(call, prefix) {
+			if strings.HasPrefix(call+"\n", prefix) {
 				hook = fn
 			}
 		}
@@ -321,7 +328,7 @@ func (h *harness) ApplyPreview(ctx context.Context, order control.PreviewOrder, 
 	if err := h.called(ctx, "Preview apply", order.Source, order.Name, order.Ref); err != nil {
 		return control.PreviewLogin{}, err
 	}
-	h.acceptPreview("shop", swarm.Preview{Name: order.Name, Source: order.Source, Ref: order.Ref, Login: "password"})
+	h.acceptPreview("shop", swarm.Preview{Name: order.Name, Source: order.Source, Ref: order.Ref, Login: "password", Until: time.Now().Add(previewTTL)})
 	return control.PreviewLogin{}, nil
 }
 
@@ -332,6 +339,16 @@ func (h *harness) acceptPreview(stack string, preview swarm.Preview) {
 	if _, err := h.Store.Propose(h.t.Context(), h.Store.Recorded(store.Command{AcceptStacks: accept})); err != nil {
 		h.t.Error(err)
 	}
+}
+
+func (h *harness) ShareLink(ctx context.Context, _ swarm.SourceID, name string) (link string, _ time.Time, _ error) {
+	h.locked(func() { link = fmt.Sprintf("http://%s-shop.example.org/login?token=%d", name, h.revocations) })
+	return link, time.Time{}, h.called(ctx, "Link share", name)
+}
+
+func (h *harness) RevokeLinks(ctx context.Context, _ swarm.SourceID, name, _ string) error {
+	h.locked(func() { h.revocations++ })
+	return h.called(ctx, "Link revoke", name)
 }
 
 func (h *harness) EndPreview(ctx context.Context, source swarm.SourceID, name, _ string) ([]swarm.StackName, error) {

@@ -43,12 +43,33 @@ func freeSuffix(view *store.View, source swarm.Source, reports map[swarm.SourceI
 		}
 	}
 	for _, suffix := range []string{reports[source.ID].progress.Suffix, source.Path, source.Status.Head.Branch()} {
-		acceptable := len(suffix) <= maxSuffix && !strings.ContainsFunc(suffix, func(r rune) bool { return r < ' ' || r > '~' })
-		if acceptable && !taken[strings.ToLower(statusName(source, suffix))] {
+		if isValidSuffix(suffix) && !taken[strings.ToLower(statusName(source, suffix))] {
 			return suffix
 		}
 	}
 	return string(source.ID)
+}
+
+func isValidSuffix(suffix string) bool {
+	return len(suffix) <= maxSuffix && !strings.ContainsFunc(suffix, func(r rune) bool { return r < ' ' || r > '~' })
+}
+
+// previewContext returns the name of the statuses of a source's previews. No environment or path can give a
+// deployment's status the same name. A source keeps its name until its environment changes.
+func previewContext(view *store.View, source swarm.Source) string {
+	plain := path.Join("gitswarm-preview", source.Environment)
+	if name := source.PreviewContext; name == plain || strings.HasPrefix(name, plain+"/") {
+		return name
+	}
+	others := siblings(view, source)
+	for _, suffix := range []string{"", source.Path, source.Status.Head.Branch()} {
+		name := path.Join(plain, suffix)
+		taken := slices.ContainsFunc(others, func(other swarm.Source) bool { return strings.EqualFold(other.PreviewContext, name) })
+		if isValidSuffix(suffix) && !taken {
+			return name
+		}
+	}
+	return path.Join(plain, string(source.ID))
 }
 
 // commentLabel distinguishes a source's comment from those of other sources on the same pull request.

@@ -16,7 +16,7 @@ func TestClosingPullRequestClearsItsError(t *testing.T) {
 	}
 	r := &round{repo: repo}
 	repo.prunePulls([]swarm.Review{{Number: 9}})
-	if got := r.firstProblem(); got != "8 was refused" || repo.pulls[9] == nil {
+	if got := r.firstProblem(); got != "pull request 8: 8 was refused" || repo.pulls[9] == nil {
 		t.Errorf("got problem %q and state %v for reviewed pull request 9; want the problem of 8 and non-nil state", got, repo.pulls[9])
 	}
 	repo.config = nil

@@ -300,9 +300,12 @@ func (p *statusPass) post(ctx context.Context, commit string, wanted commitStatu
 	if err := p.connect(ctx); err != nil {
 		return err
 	}
+	if p.source.PreviewContext != "" { // after a fast-forward, the commit's newest pipeline may be that of its preview
+		wanted.Ref = p.head.Branch()
+	}
 	err := p.client.SetWith(ctx, commit, state, wanted.StatusOptions)
 	if errors.Is(err, forge.ErrInvalid) {
-		state, err = plain, p.client.SetWith(ctx, commit, plain, forge.StatusOptions{Canceled: wanted.Canceled})
+		state, err = plain, p.client.SetWith(ctx, commit, plain, forge.StatusOptions{Canceled: wanted.Canceled, Ref: wanted.Ref})
 	}
 	if err != nil {
 		delete(p.posted, commit) // the write may have succeeded even though the response was lost

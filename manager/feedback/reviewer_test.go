@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"net/http"
-	"strings"
 	"testing"
 	"time"
 
@@ -28,7 +27,7 @@ const (
 
 func (h *harness) review() (stop func()) {
 	h.reviewer = NewReviewer(h.Config, h)
-	h.reviewer.Planner = h
+	h.reviewer.Planner, h.reviewer.Links = h, h
 	return h.lead(h.reviewer.Lead)
 }
 
@@ -331,8 +330,9 @@ func TestCommentFollowsStateOfPreview(t *testing.T) {
 		h.open(7, "a1")
 		h.acceptPreview("wiki", swarm.Preview{Name: "pr-7", Source: "another", Ref: "a1"})
 		h.review()
+		advance(minWriteInterval)
 		h.wantCalls("Preview", "Preview apply infra pr-7 a1")
-		h.wantComment(7, 0, "is starting", "http://pr-7-shop.example.org", "Log in as")
+		h.wantComment(7, 0, "is starting", "It does not serve `a1`", "http://pr-7-shop.example.org", "`gitswarm preview inspect pr-7` prints")
 		h.acceptPreview("blog", swarm.Preview{Name: "pr-7", Source: "infra", Ref: "a1", Login: "password"})
 		h.finishRollout("pr-7-shop", swarm.PhaseHealthy)
 		for i, step := range []struct {
@@ -351,7 +351,8 @@ func TestCommentFollowsStateOfPreview(t *testing.T) {
 		h.open(7, "a2")
 		h.webhook()
 		h.wantCalls("Preview", "Preview apply infra pr-7 a2")
-		h.wantComment(7, 7, "is starting") // the healthy rollout is that of the previous commit
+		advance(pollInterval)
+		h.wantComment(7, 7, "is starting", "It serves `a1`, not the latest commit `a2`.") // the healthy rollout is that of the previous commit
 	})
 }
 
@@ -423,9 +424,7 @@ func TestRefusedPreviewIsRetriedUnlessNothingChanged(t *testing.T) {
 		advance(reviews.TryAgain - pollInterval)
 		h.wantCalls("Preview", "Preview apply infra pr-8 b1", "Preview apply infra pr-7 a1")
 		h.wantComment(7, 0, "could not start", "image is not built")
-		if text := h.wantComment(8, 0).Text; strings.Contains(text, "preview") {
-			t.Errorf("comment on a pull request that changes no stack mentions a preview: %s", text)
-		}
+		h.wantComment(8, 0, "No preview is needed, because it changes no stack.")
 		h.wantComment(9, 0, "No preview was started")
 		h.wantCalls("Plan infra refs/pull/9/", "Plan infra refs/pull/9/head into=main fork=true")
 		equal(t, "recorded error", h.source().Unreviewed, "")

@@ -1,6 +1,7 @@
 package feedback
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,13 +10,12 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/gitsync"
-	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/previewenv"
 	"github.com/gitswarm/gitswarm/internal/util/netutil/retryafter"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/api/markdown"
 	"github.com/gitswarm/gitswarm/manager/forge"
-	"github.com/gitswarm/gitswarm/manager/previews"
 	"github.com/gitswarm/gitswarm/manager/reviews"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -31,27 +31,38 @@ type round struct {
 	repo     *repoState
 	contents func(context.Context, swarm.Digest) (*swarm.Stack, error)
 	client   *forge.Repository
+	active   int               // previews that were not idle when the current action was chosen
+	links    map[string]string // share links by preview
 }
 
 // listOpen fetches the open pull requests, unless the cached list is newer than listInterval.
 func (r *round) listOpen(ctx context.Context) (err error) {
 	config := r.repo.config
 	if config == nil {
+		if last := r.repo.lastConfig; last != nil { // for the final comments and statuses, which are optional
+			r.client, _ = r.repository(ctx, r.source, "pull_requests", last.Forge, last.Token)
+		}
 		return nil
 	}
 	if r.client, err = r.repository(ctx, r.source, "pull_requests", config.Forge, config.Token); err != nil {
+		r.client = nil
 		return err
 	}
-	if time.Since(r.repo.lastList) < listInterval {
+	if !r.hasUnexpectedPreview() && time.Since(r.repo.lastList) < listInterval {
 		return nil
 	}
+	r.repo.lastList = time.Time{}
 	base := r.repo.head.Branch()
 	open, err := r.client.PullRequests(ctx, base, r.repo.open)
 	if err != nil {
 		return err
 	}
 	for _, review := range r.source.Reviews { // pagination can skip a pull request, so confirm that it is closed
+		state := r.pullState(review.Number)
 		if slices.ContainsFunc(open.All, func(p forge.PullRequest) bool { return p.Number == review.Number }) {
+			state.ended, state.rejectedSince = nil, time.Time{}
+			continue
+		} else if state.ended != nil {
 			continue
 		}
 		pull, err := r.client.PullRequest(ctx, review.Number)
@@ -60,55 +71,51 @@ func (r *round) listOpen(ctx context.Context) (err error) {
 		}
 		if pull.Open && pull.Base == base {
 			open.All = append(open.All, pull)
+		} else {
+			*state = pullState{ended: &pull} // earlier failures must not delay the final comment and status
 		}
 	}
-	r.repo.open, r.repo.lastList = open, time.Now()
+	r.repo.open, r.repo.lastList, r.repo.visibility = open, time.Now(), unchecked
 	return nil
 }
 
-// runningPreviews returns the state of the source's previews.
-func (r *round) runningPreviews(ctx context.Context) (all []reviews.Running) {
-	view := r.Store.View()
-	for _, group := range previews.All(view.Previews()) {
-		if group.Source != r.source.ID {
-			continue
-		}
-		preview := reviews.Running{Name: group.Name, Login: group.Login != "", Healthy: true}
-		for _, record := range group.Stacks {
-			preview.Commit = record.Accepted.Revision.Commit()
-			if record.AwaitsBuild() {
-				preview.Commit, preview.Building = record.Head.Revision.Commit(), true
-				if record.Problem.Kind == swarm.ProblemBuildFailed {
-					preview.BuildFailed = record.Name
-				}
-			}
-			outcome := acceptedOutcome(view, record)
-			preview.Healthy = preview.Healthy && outcome == changelog.Succeeded
-			preview.Idle = preview.Idle || record.IsIdle()
-			preview.Down = preview.Down || outcome.Failure()
-			if stack, err := r.contents(ctx, record.Accepted.Content); err == nil {
-				preview.URLs = append(preview.URLs, stack.URLs()...)
-			}
-		}
-		all = append(all, preview)
+// hasUnexpectedPreview reports whether CI or a user has requested a commit that the cached list does not show as a
+// pull request's head. CI often learns of a push before the next poll does.
+func (r *round) hasUnexpectedPreview() (found bool) {
+	requested := make(map[string]string)
+	for _, preview := range r.ownPreviews() {
+		commit := preview.Request.Revision.Commit()
+		requested[preview.Name] = commit
+		listed := slices.ContainsFunc(r.repo.open.All, func(p forge.PullRequest) bool {
+			return p.Commit == commit && reviews.PreviewName(p.Number) == preview.Name
+		})
+		found = found || !listed && r.repo.requested[preview.Name] != commit
 	}
-	return all
+	r.repo.requested = requested
+	return found
 }
 
-// acceptedOutcome returns the outcome of the newest change that deploys a stack's accepted revision. If
-// there is no record of one, it returns that of the rollout.
-func acceptedOutcome(view *store.View, stack swarm.StackRecord) changelog.Outcome {
-	outcome := changelog.Pending
-	if stack.Rollout.To.Key() == stack.Accepted.Key() {
-		outcome = changelog.OfPhase(stack.Rollout.Phase, "").Outcome
+// ownPreviews returns the source's previews.
+func (r *round) ownPreviews() []previewenv.Preview {
+	return slices.DeleteFunc(r.Store.View().PreviewEnvironments(), func(p previewenv.Preview) bool { return p.Source != r.source.ID })
+}
+
+// runningPreviews returns the state of the source's previews, and how many of them are not idle.
+func (r *round) runningPreviews(ctx context.Context) (all []reviews.Running, active int) {
+	content := func(digest swarm.Digest) *swarm.Stack {
+		stack, _ := r.contents(ctx, digest) // without it, the URLs are missing until the next round
+		return stack
 	}
-	for change := range view.RecentChanges() {
-		part := change.Part(stack.Name)
-		if part != nil && part.Accepted() && part.To.Key() == stack.Accepted.Key() {
-			outcome = part.State.Outcome
+	for _, preview := range r.ownPreviews() {
+		all = append(all, reviews.Running{
+			Name: preview.Name, Commit: preview.Request.Revision.Commit(), State: preview.State(), Until: preview.Until,
+			URLs: preview.URLs(content), Login: preview.Login != "",
+		})
+		if slices.ContainsFunc(preview.Stacks, func(s swarm.StackRecord) bool { return !s.IsIdle() }) {
+			active++
 		}
 	}
-	return outcome
+	return all, active
 }
 
 func (r *round) pullState(number int) *pullState {
@@ -118,41 +125,50 @@ func (r *round) pullState(number int) *pullState {
 	return r.repo.pulls[number]
 }
 
-// execute performs one action and persists the result. The action reviews.End removes the preview,
-// typically because the pull request is closed. A failure is recorded for the affected pull request
+// execute performs one action and persists the result. A failure is recorded for the affected pull request
 // and does not block other pull requests. The exception is a rate limit, which blocks all of them.
 func (r *round) execute(ctx context.Context, action reviews.Action) error {
-	number, review, state := action.For.Number, action.Before, r.pullState(action.For.Number)
-	var err error
-	switch action.Act {
-	case reviews.End:
-		if action.Runs {
-			_, err = r.Previews.EndPreview(ctx, r.source.ID, reviews.PreviewName(number), "")
-		}
-		review.Preview, review.Refused = "", ""
-	case reviews.Start:
-		review.Preview = action.For.Commit
-		review.Refused, err = r.startPreview(ctx, action.For)
-		state.previewTriedAt = time.Now()
-	case reviews.Comment:
-		review, err = r.comment(ctx, action)
-	}
+	review, err := r.perform(ctx, action)
 	if _, busy := errors.AsType[*retryafter.BusyError](err); busy || ctx.Err() != nil {
 		return err
 	}
-	state.problem = ""
-	if err != nil {
-		state.failedAt, state.problem = time.Now(), fmt.Sprintf("pull request %d: %v", number, err)
+	r.pullState(action.For.Number).noteResult(action, err)
+	switch {
+	case err != nil:
 		return nil
-	}
-	if action.Over {
-		delete(r.repo.pulls, number)
-		return r.propose(ctx, store.NoteForge{Ended: []int{number}})
-	}
-	if review == action.Before {
+	case action.Over:
+		delete(r.repo.pulls, action.For.Number)
+		return r.propose(ctx, store.NoteForge{Ended: []int{action.For.Number}})
+	case review == action.Before:
 		return nil
 	}
 	return r.propose(ctx, store.NoteForge{Set: []swarm.Review{review}})
+}
+
+// perform carries out an action and returns the review to store.
+func (r *round) perform(ctx context.Context, action reviews.Action) (review swarm.Review, err error) {
+	review, name := action.After, reviews.PreviewName(action.For.Number)
+	switch action.Act {
+	case reviews.End:
+		if action.Runs {
+			_, err = r.Previews.EndPreview(ctx, r.source.ID, name, "")
+		}
+	case reviews.Start:
+		state := r.pullState(action.For.Number)
+		review.Refused, err = r.startPreview(ctx, action.For)
+		state.previewTriedAt, state.triedWithActive, state.triedAtHead = time.Now(), r.active, r.repo.head
+	case reviews.Revoke:
+		err = r.revokeLinks(ctx, name)
+	case reviews.Report, reviews.Cancel:
+		err = r.postStatus(ctx, action)
+	case reviews.Comment:
+		return r.comment(ctx, action)
+	case reviews.Amend:
+		review.About, review.Text = action.About, ""
+		err = r.amendComment(ctx, review, action.Text)
+	case reviews.Record:
+	}
+	return review, err
 }
 
 // startPreview deploys the pull request's head commit as a preview, or returns the reason why it
@@ -220,11 +236,11 @@ func (r *round) recordError(ctx context.Context, err error) error {
 // firstProblem returns the error of the lowest-numbered pull request that has one.
 func (r *round) firstProblem() string {
 	for _, number := range slices.Sorted(maps.Keys(r.repo.pulls)) {
-		if problem := r.repo.pulls[number].problem; problem != "" {
-			return problem
+		if problem := cmp.Or(r.repo.pulls[number].problem, r.repo.pulls[number].statusProblem); problem != "" {
+			return fmt.Sprintf("pull request %d: %s", number, problem)
 		}
 	}
-	return ""
+	return r.repo.linkProblem
 }
 
 func (r *round) propose(ctx context.Context, note store.NoteForge) error {

@@ -2,9 +2,13 @@ package reviews
 
 import (
 	"fmt"
+	"net/url"
+	"slices"
 	"strings"
 	"unicode"
 
+	"github.com/gitswarm/gitswarm/internal/changelog"
+	"github.com/gitswarm/gitswarm/internal/previewenv"
 	"github.com/gitswarm/gitswarm/internal/util/shorten"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -12,6 +16,9 @@ import (
 const (
 	maxURLs       = 10
 	maxReasonSize = 2000 // bytes
+
+	// separator follows the plan. No text after it can contain it, because code blocks are indented.
+	separator = "\n<!-- state -->\n"
 )
 
 // Text assembles a pull request comment. The environment name distinguishes comments from different
@@ -21,10 +28,19 @@ func Text(environment, plan, preview string) string {
 	if environment != "" {
 		text = "**" + environment + "**: " + text
 	}
-	if preview != "" {
-		text += "\n" + preview
+	return text + separator + preview
+}
+
+// Amended returns a comment with the text after its plan replaced. The plan is dropped if the comment has no
+// separator, as those of earlier releases do not.
+func Amended(comment, preview string) string {
+	comment = strings.ReplaceAll(comment, "\r\n", "\n") + "\n" // forges trim it, and browsers edit with CRLF
+	end := strings.LastIndex(comment, separator)
+	if end < 0 {
+		marker, _, _ := strings.Cut(comment, "\n")
+		return marker + separator + preview
 	}
-	return text
+	return comment[:end] + separator + preview
 }
 
 // Unreadable returns the text shown instead of a plan when the stacks cannot be listed from
@@ -37,52 +53,62 @@ func Unreadable(reason string) string {
 // preview that CI started under the same name. The text never includes the password or container
 // output, because anyone with read access to the repository can see the comment.
 func (s State) previewText(p PullRequest, review swarm.Review, preview *Running) string {
-	command := fmt.Sprintf("`gitswarm preview apply --name %s --ref %s", PreviewName(p.Number), p.Commit)
-	if s.Source != "" {
-		command += " --source " + string(s.Source)
+	paragraphs := []string{strings.TrimSuffix(s.result(p, review).headline, "\n")}
+	if preview != nil {
+		paragraphs = append(paragraphs, preview.servingText(p.Commit), preview.urlList(), s.loginText(*preview))
 	}
-	command += "`"
-	switch {
-	case preview != nil && preview.Commit == p.Commit:
-		return preview.statusText(command)
-	case !s.Preview, review.Refused == Unchanged:
+	if paragraphs = slices.DeleteFunc(paragraphs, func(text string) bool { return text == "" }); len(paragraphs) == 0 {
 		return ""
-	case p.Fork:
-		return "No preview was started because this pull request is not from a branch of this repository. To start one, review this commit and run " + command + ".\n"
-	case review.Refused != "":
-		return "**The preview could not start** and will be retried:\n\n" + codeBlock(review.Refused)
 	}
-	return "The preview has expired. To start it again, push a new commit or run " + command + ".\n"
+	return strings.Join(paragraphs, "\n\n") + "\n"
 }
 
-func (r Running) statusText(command string) string {
-	var text strings.Builder
+// servingText names the commit behind the preview's URLs.
+func (r Running) servingText(head string) string {
+	state := r.state()
+	serving := state.Serving.Commit()
 	switch {
-	case r.BuildFailed != "":
-		return "**The preview's build failed.** Run `gitswarm logs --build " + string(r.BuildFailed) + "` for details.\n"
-	case r.Building:
-		return "The preview is being built.\n"
-	case r.Healthy && r.Idle:
-		text.WriteString("**The preview is idle.** It starts when you open it:")
-	case r.Healthy:
-		text.WriteString("**The preview is running.**")
-	case r.Down:
-		text.WriteString("**The preview failed.** Run `gitswarm preview ls` for details.")
-	default:
-		text.WriteString("The preview is starting.")
+	case serving == "":
+		return fmt.Sprintf("It does not serve `%s`.", short(head))
+	case state.Cause == changelog.Down || state.Phase == previewenv.Stopped:
+		return fmt.Sprintf("It was deployed from `%s`.", short(serving))
+	case serving != head:
+		return fmt.Sprintf("It serves `%s`, not the latest commit `%s`.", short(serving), short(head))
 	}
-	for i, url := range r.URLs {
-		if i == maxURLs {
-			fmt.Fprintf(&text, "\n- %d more: `gitswarm preview ls`", len(r.URLs)-i)
-			break
-		}
-		text.WriteString("\n- " + url)
+	return fmt.Sprintf("It serves `%s`.", short(serving))
+}
+
+func (r Running) urlList() string {
+	var lines []string
+	for _, origin := range r.URLs[:min(len(r.URLs), maxURLs)] {
+		lines = append(lines, "- "+r.linkTo(origin))
 	}
-	text.WriteString("\n")
-	if r.Login && len(r.URLs) > 0 {
-		text.WriteString("\nLog in as `preview`. Run " + command + " to print the password.\n")
+	if len(r.URLs) > maxURLs {
+		lines = append(lines, fmt.Sprintf("- %d more: `gitswarm preview ls`", len(r.URLs)-maxURLs))
 	}
-	return text.String()
+	return strings.Join(lines, "\n")
+}
+
+// linkTo returns a URL as Markdown that logs the visitor in, if there is a share link. Its path and query work at every
+// URL of the preview. They are not sent in plaintext to a host that has HTTPS.
+func (r Running) linkTo(origin string) string {
+	link, err := url.Parse(r.Link)
+	host, plain := strings.CutPrefix(origin, "http://")
+	if r.Link == "" || err != nil || plain && slices.Contains(r.URLs, "https://"+host) {
+		return origin
+	}
+	return "[" + origin + "](" + origin + link.RequestURI() + ")"
+}
+
+func (s State) loginText(preview Running) string {
+	password := s.command("inspect", preview.Name) + " prints the password."
+	switch {
+	case !preview.Login || len(preview.URLs) == 0:
+		return ""
+	case preview.Link != "":
+		return "These links log you in, so share them only with reviewers. " + password
+	}
+	return "It needs a login. " + s.command("share", preview.Name) + " creates a link for reviewers, and " + password
 }
 
 // codeBlock formats text as an indented Markdown code block, so that the forge does not interpret

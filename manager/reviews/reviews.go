@@ -1,6 +1,6 @@
 // Package reviews decides what to do for a source's pull requests. It decides which pull requests
-// get a comment, what the comment contains besides the plan, and which previews to start or remove.
-// A preview is removed when its pull request is closed.
+// get a comment, what the comment contains besides the plan, which commit status the head gets, and
+// which previews to start or remove. A preview is removed when its pull request is closed.
 //
 // Package feedback executes the actions. The actions already taken are part of the input, so a new
 // leader does not repeat them.
@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/previewenv"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -32,7 +33,11 @@ type State struct {
 	Open    []PullRequest
 	Done    []swarm.Review
 	Running []Running
-	Source  swarm.SourceID // set if suggested commands must name it, because another source has the same repository
+	Source  swarm.SourceID // set if suggested commands must name it, because the cluster has others
+
+	Ended   []PullRequest // those of Done that are not in Open, as far as the forge can still be told
+	Context string        // name of the commit statuses; empty while an older manager could not store their progress
+	Public  bool          // the repository is known not to be private
 }
 
 // A PullRequest is an open pull request.
@@ -45,30 +50,45 @@ type PullRequest struct {
 	Unplanned time.Time // when planning last failed; zero if it has not
 	Waits     time.Time // when this leader found the plan waiting, e.g. for an image; zero if it is not waiting
 	Refused   time.Time // when the preview last failed to start; zero if this leader has not tried
+
+	Excluded    string    // why the filter denies it an automatic preview; empty if it matches
+	PlanFailed  bool      // at Unplanned; otherwise the forge has rejected the comment
+	Unblocked   bool      // something has changed that may have caused the refusal, such as the number of previews
+	StatusRetry time.Time // earliest next attempt after the forge has rejected a status
+	Ending      Ending    // set in State.Ended
 }
 
-// Running is the state of one of the source's previews.
+// Running is one of the source's previews.
 type Running struct {
-	Name    string
-	Commit  string
-	URLs    []string
-	Login   bool // the preview is password protected
-	Healthy bool
-	Down    bool
-	Idle    bool // stopped until the next request
+	Name   string
+	Commit string // that it was requested to run
+	State  previewenv.State
+	Until  time.Time
+	URLs   []string
+	Login  bool   // the preview is password protected
+	Link   string // logs a visitor in, so it is only set in a private repository
 
-	Building    bool            // Commit is waiting for its images
-	BuildFailed swarm.StackName // a stack whose build has failed
+	// Deprecated: These flags only count if State is zero.
+	Healthy, Down, Idle, Building bool
+	// Deprecated: It only counts if State is zero.
+	BuildFailed swarm.StackName
 }
+
+func (r *Running) hasCommit(commit string) bool { return r != nil && r.Commit == commit }
 
 // Act is the kind of action to take for a pull request.
 type Act string
 
 // Action kinds, in order of precedence.
 const (
-	End     Act = "end"     // remove the preview; if the pull request is closed, also delete its record
+	End     Act = "end"     // remove the preview; with Action.Over, also delete the record
 	Start   Act = "start"   // start the preview or update it in place
+	Revoke  Act = "revoke"  // revoke the preview's share links
+	Record  Act = "record"  // only store Action.After
+	Cancel  Act = "cancel"  // post Action.Status if the commit's status is pending
+	Report  Act = "report"  // post Action.Status
 	Comment Act = "comment" // post or edit the plan comment
+	Amend   Act = "amend"   // edit the comment's text after the plan
 )
 
 // An Action is an action to take for one pull request.
@@ -80,6 +100,8 @@ type Action struct {
 	Before swarm.Review // recorded state of the pull request; zero if nothing was done yet
 	About  string       // hash of the base, commit and text; stored in Review.About once the comment is posted
 	Text   string       // comment text that follows the plan
+	Status Status
+	After  swarm.Review // to store once the action has succeeded; Start, Comment and Amend add their results
 }
 
 // Name returns a key for the action. The key is unique among the actions that one call to Next
@@ -93,33 +115,45 @@ func PreviewName(number int) string { return fmt.Sprintf("pr-%d", number) }
 //   - Pull request closed or merged: its preview is removed.
 //   - Pull request opened or updated: its preview is deployed and its comment is written.
 func (s State) Next() []Action {
-	var actions []Action
-	for _, review := range s.Done {
-		open := slices.ContainsFunc(s.Open, func(p PullRequest) bool { return p.Number == review.Number })
-		if !open || !s.Comment && !s.Preview {
-			runs := s.preview(review.Number) != nil && (s.Preview || review.Preview != "") // otherwise the preview is managed by CI or a user
-			actions = append(actions, Action{Act: End, For: PullRequest{Number: review.Number}, Over: true, Runs: runs, Before: review})
-		}
-	}
+	var cleanup, actions []Action
 	if !s.Comment && !s.Preview {
-		return actions
+		s.Open = nil
 	}
-	open := slices.Clone(s.Open)
-	slices.SortStableFunc(open, func(a, b PullRequest) int { // new commits first: their authors are waiting
-		switch {
-		case a.New == b.New:
-			return 0
-		case a.New:
-			return -1
+	for _, review := range s.Done {
+		if slices.ContainsFunc(s.Open, func(p PullRequest) bool { return p.Number == review.Number }) {
+			continue
 		}
-		return 1
-	})
-	for _, pr := range open {
+		if action, due := s.closingAction(review); due && action.Act == End {
+			cleanup = append(cleanup, action)
+		} else if due {
+			actions = append(actions, action)
+		}
+	}
+	for _, pr := range s.Open {
 		if action, due := s.nextAction(pr); due {
 			actions = append(actions, action)
 		}
 	}
-	return actions
+	slices.SortStableFunc(actions, func(a, b Action) int { return slices.Compare(a.priority(), b.priority()) })
+	return append(cleanup, actions...)
+}
+
+// priority orders actions. What frees a place or protects a preview comes first. New commits are next, because
+// their authors are waiting. Comments are last, because planning is slow.
+func (d Action) priority() []int {
+	switch {
+	case d.Act == End || d.Act == Revoke:
+		return []int{0}
+	case d.Act == Start && d.Before.Preview == d.For.Commit: // a free place goes to the oldest pull request
+		return []int{1, d.For.Number}
+	case d.For.New && d.Act != Comment:
+		return []int{2}
+	case d.For.New:
+		return []int{3}
+	case d.Act != Comment:
+		return []int{4}
+	}
+	return []int{5}
 }
 
 // Concerns reports whether any of the changed files affects a plan. The needs argument lists the
@@ -134,27 +168,69 @@ func Concerns(changed, needs []string) bool {
 }
 
 func (s State) nextAction(p PullRequest) (Action, bool) {
-	action := Action{For: p, Before: swarm.Review{Number: p.Number}}
-	if i := slices.IndexFunc(s.Done, func(r swarm.Review) bool { return r.Number == p.Number }); i >= 0 {
-		action.Before = s.Done[i]
-	}
-	preview := s.preview(p.Number)
+	review, preview := s.review(p.Number), s.preview(p.Number)
+	action := Action{For: p, Before: review, After: review}
 	switch {
-	case !s.Preview && action.Before.Preview != "":
-		action.Act, action.Runs = End, preview != nil
-		return action, true
-	case s.Preview && !p.Fork && s.needsDeploy(p, action.Before, preview):
-		action.Act = Start
+	case review.Preview != "" && (!s.Preview || p.Excluded != ""):
+		return endPreview(action, preview != nil), true
+	case review.Shared && s.Public && preview != nil:
+		return revoke(action), true
+	case s.isAutomatic(p) && s.needsDeploy(p, review, preview):
+		action.Act, action.After.Preview, action.After.Declined = Start, p.Commit, ""
 		return action, true
 	}
-	action.Act, action.Text = Comment, s.previewText(p, action.Before, preview)
+	if s.Context != "" {
+		if action.After = s.observe(p, review, preview); action.After != review {
+			action.Act = Record
+			return action, true
+		}
+		if report, due := s.report(action); due && !s.Now.Before(p.StatusRetry) {
+			return report, true
+		}
+	}
+	action.Act, action.Text = Comment, s.previewText(p, review, preview)
 	action.About = Sum(p.Base, p.Commit, action.Text)
 	waits := action.Before.About == Waiting(action.About)
 	switch {
-	case !s.Comment, action.About == action.Before.About, s.Now.Sub(p.Unplanned) < TryAgain:
+	case !s.Comment, action.About == action.Before.About:
 		return action, false
+	case s.Now.Sub(p.Unplanned) < TryAgain: // the previous plan stays, but the state of the preview must not
+		action.Act, action.About = Amend, Sum(action.Text)
+		return action, p.PlanFailed && review.Comment != 0 && action.About != review.About
 	}
 	return action, !waits || s.Now.Sub(p.Waits) >= TryAgain
+}
+
+// isAutomatic reports whether the cluster starts the pull request's preview, rather than CI or a user.
+func (s State) isAutomatic(p PullRequest) bool { return s.Preview && !p.Fork && p.Excluded == "" }
+
+// endPreview returns the action that gives up an automatic preview. It starts again if the pull request qualifies again.
+func endPreview(action Action, runs bool) Action {
+	action.Act, action.Runs = End, runs
+	action.After.Preview, action.After.Refused, action.After.Last = "", "", swarm.ReviewPreview{}
+	return action
+}
+
+func revoke(action Action) Action {
+	action.Act, action.After.Shared = Revoke, false
+	return action
+}
+
+// observe returns the review with what must be remembered of the preview. A share link is recorded before it is posted.
+func (s State) observe(p PullRequest, review swarm.Review, preview *Running) swarm.Review {
+	if preview == nil {
+		if last := review.Last; last.Expires != 0 {
+			review.Last = swarm.ReviewPreview{Commit: last.Commit, Expired: s.Now.Unix() >= last.Expires}
+		}
+		review.Shared = false
+		return review
+	}
+	if preview.Commit == p.Commit {
+		review.Refused, review.Declined = "", ""
+	}
+	review.Last = swarm.ReviewPreview{Commit: preview.Commit, Expires: preview.Until.Unix()}
+	review.Shared = review.Shared || preview.Link != ""
+	return review
 }
 
 // Waiting marks a swarm.Review.About value to show that the comment's plan is incomplete and must
@@ -165,12 +241,19 @@ func Waiting(about string) string { return "waits " + about }
 // expired preview is not restarted until there is a new commit.
 func (s State) needsDeploy(p PullRequest, review swarm.Review, preview *Running) bool {
 	switch {
-	case preview != nil && preview.Commit == p.Commit:
+	case preview.hasCommit(p.Commit):
 		return false
 	case review.Preview != p.Commit:
 		return true
 	}
-	return review.Refused != "" && review.Refused != Unchanged && s.Now.Sub(p.Refused) >= TryAgain
+	return review.Refused != "" && review.Refused != Unchanged && (p.Unblocked || s.Now.Sub(p.Refused) >= TryAgain)
+}
+
+func (s State) review(number int) swarm.Review {
+	if i := slices.IndexFunc(s.Done, func(r swarm.Review) bool { return r.Number == number }); i >= 0 {
+		return s.Done[i]
+	}
+	return swarm.Review{Number: number}
 }
 
 func (s State) preview(number int) *Running {

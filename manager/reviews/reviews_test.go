@@ -63,9 +63,9 @@ func TestNextActions(t *testing.T) {
 		{"comment includes the URL of a CI preview", stateWith(func(s *State) {
 			s.Preview, s.Open, s.Running = false, []PullRequest{seven}, []Running{running}
 		}), "comment 7: - https://pr-7.example.org"},
-		{"outdated CI preview is not mentioned", stateWith(func(s *State) {
+		{"outdated CI preview names its commit", stateWith(func(s *State) {
 			s.Preview, s.Open, s.Running = false, []PullRequest{{Number: 7, Commit: "c2"}}, []Running{running}
-		}), "comment 7"},
+		}), "comment 7: It serves `c1`, not the latest commit `c2`."},
 		{"unchanged comment is not reposted", stateWith(func(s *State) {
 			s.Open, s.Running = []PullRequest{seven}, []Running{running}
 			s.Done = []swarm.Review{commented(*s, 7)}
@@ -172,7 +172,7 @@ func TestCommentIsTruncatedAndSanitized(t *testing.T) {
 	if len(long) > maxReasonSize+20 || strings.ContainsAny(long, "\r\x00") {
 		t.Errorf("got %d bytes, want truncated text without control characters", len(long))
 	}
-	if got := Text("production", "It changes nothing.\n", ""); got != "**production**: It changes nothing.\n" {
+	if got := Text("production", "It changes nothing.\n", ""); got != "**production**: It changes nothing.\n"+separator {
 		t.Errorf("%q", got)
 	}
 }

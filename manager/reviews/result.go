@@ -1,0 +1,123 @@
+package reviews
+
+import (
+	"fmt"
+
+	"github.com/gitswarm/gitswarm/internal/changelog"
+	"github.com/gitswarm/gitswarm/internal/previewenv"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// A result is what has become of the preview of a pull request's head commit. The comment and the commit status
+// both present it. Anyone who can read the repository sees them, so it never quotes a container's output.
+type result struct {
+	state    string // of the commit status; empty if the commit gets none
+	summary  string // for the commit status
+	headline string // Markdown for the comment
+}
+
+func (s State) result(p PullRequest, review swarm.Review) result {
+	preview := s.preview(p.Number)
+	refused := review.Refused != "" && (review.Preview == p.Commit || review.Declined == p.Commit)
+	switch {
+	case preview.hasCommit(p.Commit):
+		return s.deployment(*preview, review)
+	case s.Preview && p.Excluded != "":
+		return notNeeded(p.Excluded)
+	case refused && review.Refused == Unchanged:
+		return notNeeded(Unchanged)
+	case refused && review.Declined == p.Commit:
+		return result{
+			Failure, "refused; see the output of `gitswarm preview apply`",
+			"**The preview could not start.** The job or person that requested it was told why.",
+		}
+	case refused:
+		return result{
+			Failure, "refused; " + s.whereToLook(),
+			"**The preview could not start** and will be retried:\n\n" + codeBlock(review.Refused),
+		}
+	case preview == nil && (review.Last.Commit == p.Commit || review.Preview == p.Commit):
+		return s.absence(p, review)
+	case s.Preview && p.Fork:
+		return result{
+			Canceled, "not started for a fork; review the commit, then run `gitswarm preview apply`",
+			"No preview was started because this pull request is not from a branch of this repository. " +
+				"To start one, review this commit and run " + s.applyCommand(p) + ".",
+		}
+	case preview != nil && (s.Preview || review.Status.Commit == p.Commit):
+		return result{Canceled, "the preview was replaced with another commit", "**The preview is out of date.**"}
+	case preview != nil: // only CI knows whether it will request this commit, so a pending status might never end
+		return result{headline: "**The preview is out of date.**"}
+	}
+	return result{}
+}
+
+func notNeeded(reason string) result {
+	return result{Success, "not needed, because " + reason, "No preview is needed, because " + reason + "."}
+}
+
+// whereToLook refers to the reason for a refusal, which is too long for a status.
+func (s State) whereToLook() string {
+	if s.Comment {
+		return "see the comment"
+	}
+	return "run `gitswarm preview apply` to see why"
+}
+
+// deployment returns the result of a commit that the preview was requested to run.
+func (s State) deployment(preview Running, review swarm.Review) result {
+	state, inspect := preview.state(), " Run "+s.command("inspect", preview.Name)+" for details."
+	serves := state.Serving.Commit() == preview.Commit
+	switch {
+	case state.Phase == previewenv.Building:
+		return result{Pending, "building", "**The preview is being built.**"}
+	case state.Phase == previewenv.Starting && serves && review.Status.Commit == preview.Commit && review.Status.State == Success:
+		return result{Success, "deployed", "**The preview is starting.**"} // it is waking up
+	case state.Phase == previewenv.Starting:
+		return result{Pending, "starting", "**The preview is starting.**"}
+	case state.Phase == previewenv.Stopped:
+		return result{Failure, "stopped", "**The preview is stopped.**" + inspect}
+	case state.Phase == previewenv.Running && serves:
+		return result{Success, "deployed", "**The preview is running.**"}
+	case state.Phase == previewenv.Idle && serves:
+		return result{Success, "deployed", "**The preview is idle.** It starts when you open it."}
+	case state.Cause == changelog.BuildFailed:
+		return result{
+			Failure, "the build failed",
+			"**The preview's build failed.** Run `gitswarm logs --build " + string(state.Stack) + "` for details.",
+		}
+	case state.Cause == changelog.Down:
+		return result{Failure, "deployed, but now down", "**The preview is down.**" + inspect}
+	}
+	return result{Failure, "failed to start", "**The preview failed.**" + inspect}
+}
+
+// absence returns the result of a commit whose preview is gone. A success stands, because a pull
+// request may wait for its review for longer than a preview lives.
+func (s State) absence(p PullRequest, review swarm.Review) result {
+	fate, headline := "expired", "**The preview has expired.**"
+	if review.Last.Commit == p.Commit && !review.Last.Expired {
+		fate, headline = "been removed", "**The preview was removed.**"
+	}
+	if s.isAutomatic(p) {
+		headline += " To start it again, push a new commit or run " + s.applyCommand(p) + "."
+	} else { // the original request may have had images or variables
+		headline += " To start it again, repeat the job or command that started it."
+	}
+	if review.Status.Commit == p.Commit && review.Status.State == Success {
+		return result{Success, "deployed, and has since " + fate, headline}
+	}
+	return result{Canceled, "has " + fate + " without a working deployment; push a commit or run `gitswarm preview apply`", headline}
+}
+
+func (s State) applyCommand(p PullRequest) string {
+	return s.command("apply", fmt.Sprintf("--name %s --ref %s", PreviewName(p.Number), p.Commit))
+}
+
+// command returns a subcommand of `gitswarm preview` as Markdown.
+func (s State) command(verb, arguments string) string {
+	if s.Source != "" {
+		arguments += " --source " + string(s.Source)
+	}
+	return "`gitswarm preview " + verb + " " + arguments + "`"
+}
