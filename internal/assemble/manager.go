@@ -132,6 +132,7 @@ func Manager(c Config) (_ *Parts, err error) {
 	c.Leader.Feedback = reporters{feedback.New(forges), p.News}
 	p.Previews = pullrequests.New(pullrequests.Config{Store: p.Store, Blobs: p.Blobs, Git: c.Leader.Syncer, Secrets: p.Secrets, Log: p.log, Requests: p.Dispatcher})
 	reviewer := feedback.NewReviewer(forges, p.Previews)
+	reviewer.Links = p.Previews
 	c.Leader.Previews, c.Leader.Reviews = p.Previews, reviewer
 	p.Leader, err = manager.New(c.Leader)
 	p.Previews.Stacks, reviewer.Planner, p.Backups.Runs = p.Leader, p.Leader, p.Leader
