@@ -18,7 +18,7 @@ type settingsPage struct {
 func settingsPages() map[string]settingsPage {
 	gitea := settingsPage{
 		menuPath: "Settings, Webhooks, Add webhook", address: "Target URL", secret: "Secret",
-		events: "Trigger on", push: "Custom events: Push, Pull Request, Pull Request Synchronized", kind: "POST content type", format: "application/json",
+		events: "Trigger on", push: "Custom events: Push, Pull Request, Pull Request Labeled, Pull Request Synchronized", kind: "POST content type", format: "application/json",
 	}
 	return map[string]settingsPage{
 		"github": {
