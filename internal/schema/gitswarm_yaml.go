@@ -26,6 +26,7 @@ func gitswarmYAML() node {
 			"forge": forge, "token": token,
 			"comment": toggle("posts a comment that shows what the pull request would change"),
 			"preview": toggle("runs the pull request's stacks until it is closed; requires previews"),
+			"filter":  texts("conditions for a preview: draft, bot, label:NAME or author:NAME, each negated by a leading -"),
 		})),
 		"image_updates": describe("configures the commits and pull requests of image updates", object(node{
 			"forge": forge, "token": token,

@@ -16,6 +16,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/internal/previewenv"
+	"github.com/gitswarm/gitswarm/internal/pullfilter"
 	delays "github.com/gitswarm/gitswarm/internal/util/backoff"
 	"github.com/gitswarm/gitswarm/manager/forge"
 	"github.com/gitswarm/gitswarm/manager/reviews"
@@ -309,6 +310,7 @@ func (r *round) openPull(pull forge.PullRequest) reviews.PullRequest {
 		Number: pull.Number, Commit: pull.Commit, Base: r.repo.head.Commit(), New: state.commit != pull.Commit, Fork: pull.Fork,
 		Waits: state.waitingSince, Refused: state.previewTriedAt, StatusRetry: state.statusRetry,
 		Unblocked: r.active < state.triedWithActive || r.repo.head != state.triedAtHead,
+		Excluded:  r.repo.config.Filter.Excludes(pullfilter.PullRequest{Draft: pull.Draft, Bot: pull.Bot, Author: pull.Author, HasLabel: pull.HasLabel}),
 	}
 	if !p.New {
 		p.Base = cmp.Or(state.base, p.Base)
