@@ -264,6 +264,32 @@ func TestPreviewFromCIGetsItsStatusWithoutAWebhook(t *testing.T) {
 	})
 }
 
+func TestDeclinedRequestFromCIEndsTheStatus(t *testing.T) {
+	run(t, func(t *testing.T, h *harness) {
+		stop := h.startReview(withComments)
+		decline := func(ref string, err error) {
+			h.reviewer.NoteDeclined(control.PreviewOrder{Name: "pr-7", Ref: ref}, err)
+			awaitWrites()
+		}
+		decline("a0", errInjected)
+		h.wantPreviewStatuses("a1")
+		h.open(7, "a2")
+		decline("a2", errInjected)
+		stop()
+		h.review()
+		lacks(t, "comment", h.comment("could not start"), errInjected.Error())
+		h.applyFromCI("a2")
+		decline("a2", errInjected)
+		h.wantPreviewStatuses("a2", "failure pr-7: refused", starting)
+
+		h.forge.Open(forgetest.Pull{Number: 7, Commit: "a3", Branch: "main", Base: "main", Fork: true})
+		decline("main", &failure.Failure{Code: control.CodeUnchanged}) // not the fork's branch
+		h.wantPreviewStatuses("a3")
+		decline("refs/pull/7/head", &failure.Failure{Code: control.CodeUnchanged})
+		h.wantPreviewStatuses("a3", "success pr-7: not needed")
+	})
+}
+
 func TestCommentTellsExpiryFromRemoval(t *testing.T) {
 	for wait, want := range map[time.Duration]string{0: "was removed", previewTTL: "has expired"} {
 		run(t, func(t *testing.T, h *harness) {

@@ -43,6 +43,9 @@ type Reviewer struct {
 	changed   sync.Map // sources whose previews may have changed since their round read them
 	wake      controller.Signal
 	naming    sync.Mutex // held while a source chooses the name of its statuses
+
+	mu       sync.Mutex
+	declined []declinedRequest // guarded by mu
 }
 
 // Previews starts and removes preview environments.
@@ -77,6 +80,7 @@ type repoState struct {
 	rateLimit   backoff
 	lastWrite   time.Time         // time of the last comment or status
 	requested   map[string]string // commit of each preview in the previous round
+	declined    []declinedRequest // taken from the Reviewer, but not stored yet
 	visibility  visibility
 	linkProblem string
 	pulls       map[int]*pullState

@@ -13,7 +13,6 @@ import (
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/previewenv"
 	"github.com/gitswarm/gitswarm/internal/util/netutil/retryafter"
-	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/api/markdown"
 	"github.com/gitswarm/gitswarm/manager/forge"
 	"github.com/gitswarm/gitswarm/manager/reviews"
@@ -52,6 +51,9 @@ func (r *round) listOpen(ctx context.Context) (err error) {
 		return nil
 	}
 	r.repo.lastList = time.Time{}
+	// Only a list that is read after a request can be expected to have its commit.
+	r.repo.declined = append(r.repo.declined, r.takeDeclined(r.source.ID)...)
+	r.repo.declined = r.repo.declined[max(0, len(r.repo.declined)-maxDeclined):]
 	base := r.repo.head.Branch()
 	open, err := r.client.PullRequests(ctx, base, r.repo.open)
 	if err != nil {
@@ -76,7 +78,10 @@ func (r *round) listOpen(ctx context.Context) (err error) {
 		}
 	}
 	r.repo.open, r.repo.lastList, r.repo.visibility = open, time.Now(), unchecked
-	return nil
+	if err = r.recordDeclined(ctx, r.repo.declined); err == nil {
+		r.repo.declined = nil
+	}
+	return err
 }
 
 // hasUnexpectedPreview reports whether CI or a user has requested a commit that the cached list does not show as a
@@ -178,7 +183,7 @@ func (r *round) startPreview(ctx context.Context, pr reviews.PullRequest) (reaso
 	if err == nil || ctx.Err() != nil {
 		return "", err
 	}
-	if failed, ok := errors.AsType[*failure.Failure](err); ok && failed.Code == control.CodeUnchanged {
+	if isUnchanged(err) {
 		return reviews.Unchanged, nil
 	}
 	return err.Error(), nil

@@ -2,6 +2,7 @@ package reviews
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/previewenv"
@@ -50,6 +51,21 @@ func (s State) result(p PullRequest, review swarm.Review) result {
 		return result{headline: "**The preview is out of date.**"}
 	}
 	return result{}
+}
+
+// Decline returns the review of an open pull request after a client's request for its head has failed, or has found
+// no changed stack. The request does not count if the cluster makes its own, or if the preview has the commit already.
+func (s State) Decline(number int, unchanged bool) (review swarm.Review, changed bool) {
+	i := slices.IndexFunc(s.Open, func(p PullRequest) bool { return p.Number == number })
+	if i < 0 || s.Context == "" || s.isAutomatic(s.Open[i]) || s.preview(number).hasCommit(s.Open[i].Commit) {
+		return review, false
+	}
+	review = s.review(number)
+	review.Declined, review.Refused = s.Open[i].Commit, "it was refused"
+	if unchanged {
+		review.Refused = Unchanged
+	}
+	return review, review != s.review(number)
 }
 
 func notNeeded(reason string) result {
