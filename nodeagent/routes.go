@@ -101,6 +101,8 @@ func (a *Agent) serveRoutes(ctx context.Context, config network.Config) error {
 	}
 	var err error
 	table.Certificates, table.Settings, err = a.proxyTLSConfig(fetchCtx, keys)
+	missing = errors.Join(missing, err)
+	table.Settings.PreviewSecrets, err = keys.previewSecrets(fetchCtx, table.Previews, config)
 	missing = errors.Join(missing, err, keys.prune())
 	table.Pages, err = a.loadPages(fetchCtx, services)
 	missing = errors.Join(missing, err)

@@ -24,6 +24,9 @@ const (
 	TokenParameter  = "token" // a link or ticket
 	ReturnParameter = "to"    // the path and query to open after the login
 
+	// RealmPrefix and the preview's name are the realm by which the proxy tells the login from other basic auth.
+	RealmPrefix = "preview "
+
 	// SessionTTL is the lifetime of a session that began with single sign-on or the password. One that
 	// began with a link ends with the link.
 	SessionTTL = 12 * time.Hour

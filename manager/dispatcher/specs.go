@@ -105,7 +105,8 @@ func (d *Dispatcher) Blob(ctx context.Context, request wire.BlobRequest) ([]byte
 	if err := d.authorize(ctx, node); err != nil {
 		return nil, err
 	}
-	if d.names(ctx, node, request.Digest) || d.isCertificate(request.Digest) || isOfRoute(d.config.Store.View(), request.Digest) {
+	view := d.config.Store.View()
+	if d.names(ctx, node, request.Digest) || d.isCertificate(request.Digest) || isOfRoute(view, request.Digest) || isPreviewPassword(view, node, request.Digest) {
 		return d.config.Blobs.Get(ctx, request.Digest)
 	}
 	if spec, found := d.findExpandedSpec(ctx, node, request.Digest); found {

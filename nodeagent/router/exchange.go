@@ -43,6 +43,8 @@ type exchange struct {
 	status         int      // response status code
 	replica        *replica // replica handling the request; nil if there is none
 	sample         sample
+
+	visitor *previewVisitor // nil unless the host belongs to a preview with a login
 }
 
 // downstream is the client side of an exchange, over HTTP/1.1 or HTTP/2.

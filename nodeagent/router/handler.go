@@ -63,8 +63,10 @@ func (s *Server) matchRoute(x *exchange) *response {
 	if resp := snap.acmeChallenge(x); resp != nil {
 		return resp
 	}
-	if x.route = snap.index.find(x); x.route != nil {
-		x.preview = snap.previews[x.route.Stack]
+	if snap.findRoute(x); x.route == nil || x.preview != nil || x.route.login != nil || x.route.Shared {
+		if resp := snap.screenPreviewRequest(x); resp != nil {
+			return resp
+		}
 	}
 	switch {
 	case x.route == nil:
@@ -77,4 +79,11 @@ func (s *Server) matchRoute(x *exchange) *response {
 		return textResponse(421, fmt.Sprintf("This connection was opened for %s. Open a new connection for %s.", x.serverName, x.hostName))
 	}
 	return nil
+}
+
+func (s *snapshot) findRoute(x *exchange) {
+	x.preview = nil
+	if x.route = s.index.find(x); x.route != nil {
+		x.preview = s.previews[x.route.Stack]
+	}
 }

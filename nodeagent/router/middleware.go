@@ -26,7 +26,12 @@ func (s *Server) newMiddleware(r *route, cfg swarm.RouteStep) (middleware, error
 	case cfg.Redirect != nil:
 		return newRedirect(s, cfg.Redirect)
 	case cfg.Auth != nil:
-		return newBasicAuth(cfg.Auth)
+		auth, err := newBasicAuth(cfg.Auth)
+		if err != nil || !isPreviewLogin(cfg.Auth) {
+			return auth, err
+		}
+		r.login = &previewLogin{auth}
+		return r.login, nil
 	case cfg.Headers != nil:
 		return newHeaders(cfg.Headers)
 	case cfg.Path != nil:

@@ -23,7 +23,7 @@ type basicAuth struct {
 	cache  passwordCache
 }
 
-func newBasicAuth(cfg *swarm.AuthStep) (middleware, error) {
+func newBasicAuth(cfg *swarm.AuthStep) (*basicAuth, error) {
 	s := &basicAuth{AuthStep: *cfg, hashes: map[string]string{}}
 	for _, line := range cfg.Users {
 		user, hash, _ := strings.Cut(strings.TrimSpace(line), ":")
@@ -39,18 +39,10 @@ func newBasicAuth(cfg *swarm.AuthStep) (middleware, error) {
 }
 
 func (s *basicAuth) onRequest(x *exchange) *response {
-	user, password, ok := parseBasicAuth(x.Fields.Get("Authorization"))
-	hash, known := s.hashes[user]
-	if !known {
-		hash = s.anyHash() // hash anyway, so that timing does not reveal which users exist
-	}
-	if !ok || !s.cache.verify(hash, password) || !known {
-		if resp := s.previewPreflight(x); resp != nil {
-			return resp
-		}
+	user, ok := s.authenticate(x.Fields.Get("Authorization"))
+	if !ok {
 		resp := textResponse(401, "A user name and password are required.")
-		resp.Fields.Add("WWW-Authenticate", "Basic realm="+strconv.Quote(stripControl(s.Realm)))
-		s.allowPreviewOrigin(x, resp) // the page then sees the 401 instead of a CORS error
+		resp.Fields.Add("WWW-Authenticate", s.challenge())
 		return resp
 	}
 	if s.Header != "" {
@@ -62,6 +54,18 @@ func (s *basicAuth) onRequest(x *exchange) *response {
 	}
 	return nil
 }
+
+// authenticate checks the value of an Authorization header.
+func (s *basicAuth) authenticate(authorization string) (user string, ok bool) {
+	user, password, ok := parseBasicAuth(authorization)
+	hash, known := s.hashes[user]
+	if !known {
+		hash = s.anyHash() // hash anyway, so that timing does not reveal which users exist
+	}
+	return user, ok && s.cache.verify(hash, password) && known
+}
+
+func (s *basicAuth) challenge() string { return "Basic realm=" + strconv.Quote(stripControl(s.Realm)) }
 
 func (s *basicAuth) anyHash() string {
 	for _, hash := range s.hashes {

@@ -177,7 +177,7 @@ func TestValidPasswordIsCached(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := mw.(*basicAuth)
+	s := mw
 	if !s.cache.verify(hash, "secret") || s.cache.verify(hash, "wrong") {
 		t.Fatal("wrong verification result")
 	}

@@ -14,7 +14,8 @@ type route struct {
 	hosts        hostSet
 	matches      matcher
 	middlewares  []middleware
-	closedReason string // if set, all requests are rejected with 503
+	login        *previewLogin // one of middlewares; nil outside of previews
+	closedReason string        // if set, all requests are rejected with 503
 	protocol     swarm.RouteScheme
 
 	maintenanceAllowed prefixes

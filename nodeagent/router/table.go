@@ -87,6 +87,8 @@ type Settings struct {
 
 	Containers []netip.Prefix `cbor:"40,keyasint,omitempty"` // addresses of local containers, with their networks' prefix lengths; sorted
 	NATAddress netip.Addr     `cbor:"41,keyasint,omitzero"`  // the node's public address, if it is behind 1:1 NAT
+
+	PreviewSecrets map[swarm.StackName]PreviewSecrets `cbor:"510,keyasint,omitempty"` // of the previews with a login
 }
 
 // Gone lists the keys that a delta removes.
