@@ -7,6 +7,8 @@ import (
 	"github.com/gitswarm/gitswarm/internal/kv/operator"
 	"github.com/gitswarm/gitswarm/manager/api"
 	"github.com/gitswarm/gitswarm/manager/dispatcher"
+	"github.com/gitswarm/gitswarm/manager/feedback"
+	"github.com/gitswarm/gitswarm/manager/pullrequests"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -27,11 +29,25 @@ func (p *Parts) API(c api.Config) *api.Server {
 	c.Sources, c.Rollouts, c.Stacks, c.Volumes, c.Networks, c.Planner, c.Runs = m, m, m, m, m, m, m
 	c.Nodes, c.Keys, c.Upkeep, c.Users, c.Registries, c.Webhooks, c.Outages = m, m, m, m, m, m, m
 	c.Blobs, c.Secrets, c.Backups, c.Hosts = p.Blobs, p.Secrets, p.Backups, p.Hosts
-	c.Previews, c.Notifications, c.KV = p.Previews, p.News, operator.New(p.Store, p.KV)
+	c.Previews, c.Notifications, c.KV = reportedPreviews{p.Previews, p.reviewer}, p.News, operator.New(p.Store, p.KV)
 	c.TLSHosts, c.AwaitedHosts = p.Hosts.TLSHosts, p.Hosts.AwaitedHosts
 	c.Streams, c.Unheard, c.Behind = streams{p.Dispatcher}, p.Dispatcher.Unheard, p.Store.Behind
 	c.Controllers, c.FailingReceivers = p.Controllers.Failing, p.News.Failing
 	return api.New(c)
+}
+
+// reportedPreviews lets a pull request show that a client's request for its preview was declined.
+type reportedPreviews struct {
+	*pullrequests.Runner
+	reviewer *feedback.Reviewer
+}
+
+func (p reportedPreviews) ApplyPreview(ctx context.Context, order api.PreviewOrder, by string) (api.PreviewLogin, error) {
+	login, err := p.Runner.ApplyPreview(ctx, order, by)
+	if err != nil {
+		p.reviewer.NoteDeclined(order, err)
+	}
+	return login, err
 }
 
 // streams adapts the dispatcher to the control API.

@@ -70,7 +70,8 @@ type Parts struct {
 
 	Controllers *controller.Monitor
 
-	log *slog.Logger
+	log      *slog.Logger
+	reviewer *feedback.Reviewer
 }
 
 // Manager opens and wires a manager's components. On error, it closes the ones it has opened.
@@ -132,7 +133,7 @@ func Manager(c Config) (_ *Parts, err error) {
 	c.Leader.Feedback = reporters{feedback.New(forges), p.News}
 	p.Previews = pullrequests.New(pullrequests.Config{Store: p.Store, Blobs: p.Blobs, Git: c.Leader.Syncer, Secrets: p.Secrets, Log: p.log, Requests: p.Dispatcher})
 	reviewer := feedback.NewReviewer(forges, p.Previews)
-	reviewer.Links = p.Previews
+	reviewer.Links, p.reviewer = p.Previews, reviewer
 	c.Leader.Previews, c.Leader.Reviews = p.Previews, reviewer
 	p.Leader, err = manager.New(c.Leader)
 	p.Previews.Stacks, reviewer.Planner, p.Backups.Runs = p.Leader, p.Leader, p.Leader
