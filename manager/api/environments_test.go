@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -49,6 +50,7 @@ func TestEveryRouteHidesOtherEnvironments(t *testing.T) {
 		"port-forward": `{"target":"dns/web","port":80}`, "copy-files": `{"target":"dns/web","path":"/"}`,
 		"get-key": "?key=a", "put-keys": `{"keys":[{"key":"a"}]}`, "remove-keys": `{"key":"a"}`,
 		"apply-preview": `{"name":"x","ref":"x","source":"infra"}`, "extend-preview": "?source=infra", "remove-preview": "?source=infra",
+		"share-preview": "?source=infra", "revoke-preview-links": "?source=infra", "open-preview": `?source=infra {"url":"x"}`,
 	}
 	server.registerRoutes()
 	for pattern, operation := range server.operations {
@@ -61,7 +63,8 @@ func TestEveryRouteHidesOtherEnvironments(t *testing.T) {
 		}
 		request, body := strings.NewReplacer("{stack}", "dns", "{source}", "infra", "{id}", "1", "{", "", "}", "").Replace(pattern), "{}"
 		if input := inputs[operation]; strings.HasPrefix(input, "?") {
-			request += input
+			query, content, _ := strings.Cut(input, " ")
+			request, body = request+query, cmp.Or(content, body)
 		} else if input != "" {
 			body = input
 		}

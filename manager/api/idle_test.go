@@ -7,13 +7,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/control/backend"
 	"github.com/gitswarm/gitswarm/swarm"
 )
+
+type previewBackend = backend.Previews
 
 // idleCluster is a fake cluster with one idle preview.
 type idleCluster struct {
 	blank
 	Previews
+	previewBackend
 	woken bool
 }
 

@@ -47,6 +47,7 @@ func (s *Server) previewRoutes(to router) {
 		OperationID: "remove-preview", Method: http.MethodDelete, Path: "/v1/previews/{preview}",
 		Summary: "Remove a preview and all its resources", DefaultStatus: http.StatusOK,
 	}, s.removePreview)
+	s.previewAccessRoutes(to)
 }
 
 func (s *Server) listPreviews(ctx context.Context, _ *none) (*body[[]Preview], error) {

@@ -31,7 +31,7 @@ func Command(a *cli.App) *cobra.Command {
 			"You set the limits and permissions for previews under `previews:` in the repository's gitswarm.yaml.",
 		Example: "  gitswarm preview apply --name pr-42 --ref refs/pull/42/head --wait\n  gitswarm preview ls\n  gitswarm preview rm pr-42",
 	}
-	cmd.AddCommand(applyCommand(a), listCommand(a), extendCommand(a), removeCommand(a))
+	cmd.AddCommand(applyCommand(a), listCommand(a), shareCommand(a), extendCommand(a), removeCommand(a))
 	return cmd
 }
 

@@ -6,6 +6,7 @@ package backend
 import (
 	"context"
 	"io"
+	"time"
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/control"
@@ -141,9 +142,12 @@ type Backups interface {
 	PurgeAside(ctx context.Context, request control.AsideRequest) (purged int, err error)
 }
 
-// Previews starts previews that were scaled to zero.
+// Previews starts previews that were scaled to zero, and admits their visitors.
 type Previews interface {
 	WakePreview(ctx context.Context, stack swarm.StackName, by string) (wasIdle bool, err error)
+	SharePreview(ctx context.Context, source swarm.SourceID, name string, ttl time.Duration) (control.PreviewLinks, error)
+	RevokeLinks(ctx context.Context, source swarm.SourceID, name, by string) error
+	OpenPreview(ctx context.Context, source swarm.SourceID, name, page string) (login string, err error)
 }
 
 // Machine describes this node's data and restores a cluster from a backup target.

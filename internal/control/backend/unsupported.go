@@ -6,6 +6,7 @@ import (
 	"io"
 	"iter"
 	"net/http"
+	"time"
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/control"
@@ -164,6 +165,18 @@ func (Unsupported) PurgeAside(context.Context, control.AsideRequest) (int, error
 
 func (Unsupported) WakePreview(context.Context, swarm.StackName, string) (bool, error) {
 	return false, nil
+}
+
+func (Unsupported) SharePreview(context.Context, swarm.SourceID, string, time.Duration) (control.PreviewLinks, error) {
+	return control.PreviewLinks{}, ErrUnsupported
+}
+
+func (Unsupported) RevokeLinks(context.Context, swarm.SourceID, string, string) error {
+	return ErrUnsupported
+}
+
+func (Unsupported) OpenPreview(context.Context, swarm.SourceID, string, string) (string, error) {
+	return "", ErrUnsupported
 }
 
 func (Unsupported) Volumes() ([]swarm.VolumeID, error) { return nil, nil }

@@ -45,6 +45,11 @@ func RequirementsFor(operation string) (Requirements, bool) {
 	case "list-previews", "list-builds":
 		return Requirements{Role: swarm.UserViewer, Bound: true, Stale: true}, true
 
+	case "open-preview":
+		return Requirements{Role: swarm.UserViewer, Bound: true}, true
+	case "share-preview", "revoke-preview-links":
+		return Requirements{Role: swarm.UserCI, Bound: true}, true
+
 	case "list-variables":
 		return Requirements{Role: swarm.UserViewer, Bound: true, Stale: true}, true
 	case "change-variables":
