@@ -3,7 +3,7 @@ import { html, ErrorMessage, useEffect, useState } from "./view.js";
 import { mutate, getJSON } from "./ask.js";
 import { connect, live } from "./live.js";
 
-const returnToKey = "gitswarm-place"; // sessionStorage key of the route to restore after an OIDC login
+export const returnToKey = "gitswarm-place"; // sessionStorage key of the route to restore after an OIDC login
 
 // useLoginOptions fetches the OIDC provider and the last login error. It refetches when the page is
 // restored from the back/forward cache.
@@ -19,8 +19,9 @@ function useLoginOptions() {
   return options;
 }
 
-export function Login() {
+export function Login({ onOptions }) {
   const options = useLoginOptions();
+  onOptions?.(options);
   const [problem, setProblem] = useState(null);
   const [busy, setBusy] = useState(false);
   const submit = async (event) => {

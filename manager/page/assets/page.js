@@ -76,7 +76,7 @@ function Page() {
     first.current = false;
   }, [route.path.split("/").slice(0, 2).join("/"), route.component]);
 
-  if (live.needsLogin) return html`<${Login} />`;
+  if (live.needsLogin) return html`<${route.component?.Login ?? Login} />`;
   return html`
     <a class="skip" href="#main" onClick=${(event) => { event.preventDefault(); main.current.focus(); }}>Skip to content</a>
     <header class="top">

@@ -8,6 +8,7 @@ export const pages = [
   { path: /^stacks\/([^/]+)(?:\/(\w+))?(?:\/(.+))?$/, parent: "Stacks", load: () => import("./stack.js"), component: "Stack" },
   { path: /^changes\/([^/]+)$/, parent: "Stacks", load: () => import("./change.js"), component: "ChangePage", style },
   { path: /^previews$/, at: "previews", link: "Previews", group: "Deploy", load: () => import("./previews.js"), component: "Previews" },
+  { path: /^previews\/open\?/, parent: "Previews", load: () => import("./open-preview.js"), component: "OpenPreview" },
   { path: /^plan(?:\/(.+))?$/, at: "plan", link: "Plan", group: "Deploy", load: () => import("./plan.js"), component: "Plan" },
   { path: /^builds(?:\/(.+))?$/, at: "builds", link: "Builds", group: "Deploy", load: () => import("./builds.js"), component: "BuildsPage", style },
   { path: /^images$/, at: "images", link: "Image updates", group: "Deploy", load: () => import("./images.js"), component: "ImagesPage", style },
