@@ -35,6 +35,7 @@ func (l *loading) changeInPlace() {
 		if !changed[doc.name] {
 			changed[doc.name] = true
 			l.texts[doc.name] = inplace.Apply(l.texts[doc.name], slices.Concat(gpus.AsLists(doc.top), inplace.Texts(doc.top), doc.edits))
+			l.texts[doc.name] = doc.fitted(l.texts[doc.name])
 		}
 	}
 }

@@ -22,6 +22,7 @@ type document struct {
 	base    string             // folder that its relative paths start from
 	library bool               // reached by extends.file alone: its services are not run
 	edits   []inplace.Edit     // to apply before compose-go reads it
+	fit     serviceMap         // of a preview's override file; see fitOverride
 }
 
 // parse reads one compose file. It is safe on any bytes.

@@ -36,6 +36,8 @@ type Project struct {
 
 	WorkTree *WorkTree `cbor:"260,keyasint,omitempty"` // set only by `gitswarm up`
 
+	PreviewOverrides *PreviewOverrides `cbor:"500,keyasint,omitempty"`
+
 	Unreviewed bool `cbor:"-"` // the files are not from the deployed branch; see loadGuarded
 }
 

@@ -173,6 +173,7 @@ func (l *loading) open(at place, rule, name, base string, env map[string]string,
 		return l.refuseError(at, rule, "", found)
 	}
 	doc.env, doc.base, doc.library = either(env), base, library
+	l.fitOverride(doc)
 	l.docs = append(l.docs, doc)
 	l.classes.add(doc)
 	l.paths(doc)
