@@ -208,10 +208,14 @@ type variableOrEnvironment struct{ pflag.Value }
 func (variableOrEnvironment) Type() string   { return "string" }
 func (variableOrEnvironment) String() string { return "" }
 
-// shareFlag handles exec and run, whose --env NAME=VALUE is an alias of --var, as in Docker.
+// shareFlag handles exec, run and preview apply, whose --env NAME=VALUE is an alias of --var, as in Docker.
 func (r resolver) shareFlag(cmd *cobra.Command) {
 	flag := cmd.Flag("var")
-	cmd.Flags().Var(variableOrEnvironment{flag.Value}, "env", "look up the stack in this environment")
+	usage, rewrite := "look up the stack in this environment", r.stackArguments
+	if cmd.Flags().Lookup("source") != nil {
+		usage, rewrite = "select the source by the name of its environment", r.sourceFlag
+	}
+	cmd.Flags().Var(variableOrEnvironment{flag.Value}, "env", usage)
 	before(cmd, func(args []string) ([]string, error) {
 		args, err := parseFlagsAfterTarget(cmd, args)
 		if err != nil {
@@ -227,7 +231,7 @@ func (r resolver) shareFlag(cmd *cobra.Command) {
 		if err := name.Set(values[at]); err != nil {
 			return nil, err
 		}
-		args, err = r.stackArguments(cmd, string(name), args)
+		args, err = rewrite(cmd, string(name), args)
 		return args, errors.Join(err, list.Replace(slices.Delete(values, at, at+1)))
 	})
 }
