@@ -24,7 +24,7 @@ func (r *renderer) resolveVolumes(ctx context.Context, p *proposal) error {
 	names := ownership.Names(p.view.VolumeNames())
 	var loaded []*candidate
 	for _, c := range p.candidates {
-		if c.stack == nil || c.preview {
+		if c.stack == nil || c.preview && c.stored {
 			continue
 		}
 		var err error
@@ -148,7 +148,7 @@ func hasData(view *store.View, id swarm.VolumeID) bool {
 func (r *renderer) stillOwned(ctx context.Context, p *proposal, c *candidate, names ownership.Names, id, as swarm.VolumeID) (string, error) {
 	name, stack := names.Of(id), names.Owner(id)
 	record, _ := p.view.Stack(stack)
-	if source, foreign := owner(p.view, record, cmp.Or(c.origin.Source, c.record.Source)); foreign {
+	if source, foreign := owner(p.view, record, cmp.Or(c.origin.Source, c.record.Source)); foreign && !c.inPreviewWith(record) {
 		return fmt.Sprintf("volume %s belongs to source %s, and can only be handed over within one source; "+
 			"set a variable per environment, as in `was: ${APP}/%s`, or choose another name", name, source, swarm.ServiceID(name).Name()), nil
 	}

@@ -78,6 +78,10 @@ func (a *accepter) checkHeld(ctx context.Context, held map[swarm.StackName]bool,
 		if manual.Held(record) { // neither the source's rules nor its suspension concern an apply
 			source, watched = swarm.Source{}, true
 		}
+		if record.Preview != nil {
+			preview, _ := view.PreviewEnvironment(record.Preview.Source, record.Preview.Name)
+			source, watched = swarm.Source{Status: swarm.SourceStatus{Rules: preview.DeployRules()}}, true
+		}
 		watched = watched || changelog.IsLastHeldPart(record, view.EachStack())
 		// A removal needs no start, unless an earlier release has held it: an upgrade must not remove a stack.
 		removes := isLeaving(record) && waitsAfterAdmission(record)

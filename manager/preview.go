@@ -5,7 +5,9 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/gitsync/compose"
+	"github.com/gitswarm/gitswarm/internal/previewenv"
 	"github.com/gitswarm/gitswarm/manager/commitfiles"
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/previews"
 	"github.com/gitswarm/gitswarm/manager/pullrequests"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -35,10 +37,12 @@ func (r *renderer) Render(ctx context.Context, req pullrequests.Rendering) (stor
 		return store.AcceptStack{}, err
 	}
 	c.origin.Source, c.origin.Preview, c.preview, c.fresh = req.Source.ID, req.Preview, true, req.Fresh
+	c.former = req.Former
 	project, err := r.project(ctx, c)
 	if err != nil {
 		return store.AcceptStack{}, err
 	}
+	project.PreviewOverrides = req.Overrides
 	if c.problem == nil {
 		c.noteLoaded(r.loader.LoadAll(ctx, req.Tree(commitfiles.Of(req.From.Tree)), []compose.Project{project})[0])
 	}
@@ -55,9 +59,15 @@ func (r *renderer) Render(ctx context.Context, req pullrequests.Rendering) (stor
 		}
 		preview := req.Make(c.loaded)
 		c.loaded.Findings = append(c.loaded.Findings, preview.Warned...)
+		keepVolumeRenames(view, c, preview.Stack.Volumes)
 		c.loaded.Stack = withoutNames(preview.Stack) // shared names must keep resolving to the original stack's resources
 		if rejected := append(preview.Refused, previews.Ungranted(verdict.Violations)...); len(rejected) > 0 {
 			c.refuse(swarm.ProblemPolicy, rejected[0].Text, rejected...)
+		}
+	}
+	if c.stack != nil && c.former != "" {
+		if err := r.continueFormer(ctx, view, req.Source.ID, c, false); err != nil {
+			return store.AcceptStack{}, err
 		}
 	}
 	for _, image := range req.Fresh {
@@ -68,4 +78,22 @@ func (r *renderer) Render(ctx context.Context, req pullrequests.Rendering) (stor
 	}
 	accept, _ := c.acceptance(r.now())
 	return accept, nil
+}
+
+// inPreviewWith reports whether a candidate and another stack belong to the same preview.
+func (c *candidate) inPreviewWith(other swarm.StackRecord) bool {
+	return other.Preview != nil && other.Preview.Name == c.origin.Preview && other.Preview.Source == c.origin.Source
+}
+
+// keepVolumeRenames lets the converted volumes of a preview's stack take over its own earlier ones. The
+// conversion drops x-gitswarm.was, which may name a volume of production.
+func keepVolumeRenames(view *store.View, c *candidate, converted []swarm.Volume) {
+	original := previewenv.OriginalName(c.origin.Preview, c.found.Name)
+	for i, volume := range c.stack.Volumes {
+		was := swarm.ServiceID(volume.Was)
+		own := swarm.NewVolumeID(c.found.Name, was.Name())
+		if (was.Stack() == c.found.Name || was.Stack() == original) && hasData(view, ownership.Names(view.VolumeNames()).Resolve(own)) {
+			converted[i].Was = own
+		}
+	}
 }

@@ -155,7 +155,7 @@ func (r *renderer) renameProblem(view *store.View, source swarm.SourceID, c *can
 	switch {
 	case inCommit:
 		return swarm.ProblemLoad, fmt.Sprintf("x-gitswarm.was refers to stack %q, which still exists in this commit; remove one of the two", was)
-	case foreign:
+	case foreign && !c.inPreviewWith(former):
 		return swarm.ProblemLoad, fmt.Sprintf("x-gitswarm.was refers to stack %q, which belongs to source %s; rename it there", was, other)
 	case exists && view.Keyspace(was).Index > 0 && view.Keyspace(name).KeyCount() > 0:
 		return swarm.ProblemLoad, fmt.Sprintf("the keys of stack %s would replace those that are stored for %s; "+

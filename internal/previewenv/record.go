@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
+	"github.com/gitswarm/gitswarm/manager/claims"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -39,6 +40,9 @@ type Member struct {
 	Named     bool              `cbor:"2,keyasint,omitempty"` // by --stack, so it stays although it is unchanged
 	Images    map[string]string `cbor:"3,keyasint,omitempty"` // by service
 	Variables swarm.Digest      `cbor:"4,keyasint,omitempty"` // secret blob with the values of --var
+
+	Was   swarm.StackName   `cbor:"5,keyasint,omitempty"` // its x-gitswarm.was
+	After []swarm.StackName `cbor:"6,keyasint,omitempty"` // the members that it deploys after
 }
 
 // Member returns the request for a stack of the commit.
@@ -48,6 +52,19 @@ func (r Request) Member(stack swarm.StackName) (Member, bool) {
 		return Member{}, false
 	}
 	return r.Members[at], true
+}
+
+// Images returns the image overrides by STACK/SERVICE, or nil if there are none.
+func (r Request) Images() (images map[string]string) {
+	for _, m := range r.Members {
+		for service, image := range m.Images {
+			if images == nil {
+				images = map[string]string{}
+			}
+			images[string(swarm.NewServiceID(m.Stack, service))] = image
+		}
+	}
+	return images
 }
 
 // StackName returns the name that a stack has in a preview, such as "pr-42-shop".
@@ -72,6 +89,18 @@ type Preview struct {
 // Record returns the stored form of the preview.
 func (p Preview) Record() Record {
 	return Record{Source: p.Source, Name: p.Name, Request: p.Request, Change: p.Change, Access: p.Access}
+}
+
+// DeployRules returns the order in which the preview's stacks deploy.
+func (p Preview) DeployRules() *swarm.DeployRules {
+	rules := &swarm.DeployRules{After: map[swarm.StackName][]swarm.StackName{}}
+	for _, m := range p.Request.Members {
+		name := StackName(p.Name, m.Stack)
+		for _, first := range m.After {
+			rules.After[name] = append(rules.After[name], StackName(p.Name, first))
+		}
+	}
+	return rules
 }
 
 // Join groups stacks by preview, sorted by source and name. An earlier release stored no record, so
@@ -105,4 +134,20 @@ func Join(stacks []swarm.StackRecord, stored func(swarm.SourceID, string) (Recor
 	}
 	slices.SortFunc(all, func(a, b Preview) int { return cmp.Or(cmp.Compare(a.Source, b.Source), cmp.Compare(a.Name, b.Name)) })
 	return all
+}
+
+// SharedDomains returns the grants by which the other stacks of a preview share their domains with one
+// of them. It returns none for a stack of production.
+func SharedDomains(name swarm.StackName, stacks []swarm.StackRecord) (grants []swarm.Grant) {
+	at := slices.IndexFunc(stacks, func(r swarm.StackRecord) bool { return r.Name == name && r.Preview != nil })
+	if at < 0 {
+		return nil
+	}
+	own := stacks[at].Preview
+	for _, other := range stacks {
+		if p := other.Preview; p != nil && p.Source == own.Source && p.Name == own.Name && other.Name != name {
+			grants = append(grants, swarm.Grant{Stack: other.Name, Rule: claims.HostName})
+		}
+	}
+	return grants
 }

@@ -85,7 +85,7 @@ func (p Preview) URLs(content func(swarm.Digest) *swarm.Stack) (urls []string) {
 		switch state := StateOf(stack); {
 		case stack.Healthy.Content != "" && (state.Phase == Failed || state.Phase == Building):
 			revision = stack.Healthy
-		case stack.AwaitsBuild():
+		case stack.AwaitsBuild(), stack.Held():
 			revision = stack.Head
 		}
 		if revision.Content == "" {

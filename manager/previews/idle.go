@@ -26,11 +26,11 @@ type lastActivity struct {
 }
 
 // Due returns the previews that may have reached their idle timeout. Each result lists only the
-// stacks that would be stopped. The caller must then get the time of the last request from the
+// stacks that are running. The caller must then get the time of the last request from the
 // nodes and call Stops.
 //
 // A preview stays active while the busy callback returns true for any of its stacks. A stack
-// without routes receives no requests and is never stopped.
+// without routes receives no requests, so it is not listed.
 func (w *Watch) Due(stacks []swarm.StackRecord, routed, busy func(swarm.StackName) bool, now time.Time) (due []Group) {
 	activity := map[previewID]lastActivity{}
 	for _, preview := range All(stacks) {

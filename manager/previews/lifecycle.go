@@ -71,18 +71,22 @@ func All(stacks []swarm.StackRecord) []Group {
 }
 
 // CheckQuota returns an error if the source has reached its limit of previews. The named preview is
-// not counted, so an existing preview can always be updated.
+// not counted, so an existing preview can always be updated. Idle previews use no memory or CPU, and are
+// not counted either.
 func CheckQuota(all []Group, source swarm.SourceID, name string, limit int) error {
 	var others []string
 	for _, p := range all {
-		if p.Source == source && p.Name != name {
+		if p.Source == source && p.Name == name {
+			return nil
+		}
+		if p.Source == source && !slices.ContainsFunc(p.Stacks, swarm.StackRecord.IsIdle) {
 			others = append(others, p.Name)
 		}
 	}
 	if len(others) < limit {
 		return nil
 	}
-	return fmt.Errorf("source %s has %d previews and the limit is %d (`previews.max` in gitswarm.yaml); remove one: gitswarm preview rm %s", source, len(others), limit, others[0])
+	return fmt.Errorf("source %s has %d running previews and the limit is %d (`previews.max` in gitswarm.yaml); remove one: gitswarm preview rm %s", source, len(others), limit, others[0])
 }
 
 // Expired returns the preview stacks whose TTL has expired.

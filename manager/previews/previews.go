@@ -202,12 +202,19 @@ func (l Limits) CheckImage(image string) error {
 // inRepository reports whether an image belongs to the given repository or to a repository nested
 // under it.
 func inRepository(image, allowed string) bool {
+	allowed = normalizeImageRef(strings.TrimSuffix(allowed, "/"))
+	return repositoryOf(image) == allowed || strings.HasPrefix(repositoryOf(image), allowed+"/")
+}
+
+// SameRepository reports whether two images differ at most in their tag or digest.
+func SameRepository(a, b string) bool { return repositoryOf(a) == repositoryOf(b) }
+
+func repositoryOf(image string) string {
 	image, _, _ = strings.Cut(image, "@")
 	if colon := strings.LastIndexByte(image, ':'); colon > strings.LastIndexByte(image, '/') {
 		image = image[:colon]
 	}
-	allowed = normalizeImageRef(strings.TrimSuffix(allowed, "/"))
-	return normalizeImageRef(image) == allowed || strings.HasPrefix(normalizeImageRef(image), allowed+"/")
+	return normalizeImageRef(image)
 }
 
 // Registry returns the registry host of an image reference.

@@ -51,7 +51,11 @@ func TestApplyStartsPreviewWithRulesOfAcceptedCommit(t *testing.T) {
 
 		got := h.rendered["pr-1-shop"]
 		web, hash := got.Stack.Services[0], sha1.Sum(password) //nolint:gosec // as above
-		equal(t, "variables", got.Found.Variables, files{"COLOR": "blue", "GITSWARM_PREVIEW": "pr-1"})
+		equal(t, "variables", got.Found.Variables, files{
+			"COLOR": "blue", "GITSWARM_PREVIEW": "pr-1", "GITSWARM_PREVIEW_COMMIT": revision.Commit(),
+			"GITSWARM_PREVIEW_URL": "http://pr-1.example.org", "GITSWARM_PREVIEW_URL_WEB": "http://pr-1.example.org",
+			"GITSWARM_PREVIEW_HOST": "pr-1.example.org", "GITSWARM_PREVIEW_HOST_WEB": "pr-1.example.org",
+		})
 		equal(t, "image, and images to resolve again", append(got.Fresh, web.Task.Image), []string{"web:built", "web:built"})
 		equal(t, "hosts", web.Routes[0].Rule.Hosts(), []string{"pr-1.example.org"})
 		equal(t, "users", web.Routes[0].Steps[0].Auth.Users, []string{"preview:{SHA}" + base64.StdEncoding.EncodeToString(hash[:])})
@@ -194,7 +198,7 @@ func TestRejectionsOfAllStacksAreSortedAndListedOnce(t *testing.T) {
 			"pr-1-shop": {Text: "summary", Refuse: []swarm.Finding{{Text: "too large"}, located}},
 		}
 		h.onRender = func(s *store.AcceptStack) { s.Problem = problems[s.Name] }
-		order := control.PreviewOrder{Name: "pr-1", Ref: "feature", Stacks: names{"blog", "docs", "shop", "wiki"}, Images: files{"api": "a"}}
+		order := control.PreviewOrder{Name: "pr-1", Ref: "feature", Stacks: names{"blog", "docs", "shop", "wiki"}}
 		_, err := h.ApplyPreview(t.Context(), order, "")
 		equal(t, "error", fmt.Sprint(err), "preview pr-1: nothing was started: docs: image not found\n"+compose.FindingText(located)+"\ntoo large")
 		equal(t, "number of stacks", len(h.Store.View().Stacks()), 0)
@@ -227,34 +231,32 @@ func TestApplyRetriesOnlyContentThatFailed(t *testing.T) {
 	})
 }
 
-func TestPullRequestCannotReplaceOverrideFiles(t *testing.T) {
+func TestOverrideFilesThatAPullRequestHasNotWrittenComeFromTheTrackedBranch(t *testing.T) {
 	run(t, func(t *testing.T, h *harness) {
-		h.setHead("infra", h.commit("main", files{"shop/preview.yaml": "accepted", "docs/preview.yaml": "deleted", "old/preview.yaml/x": "x"}))
+		h.setHead("infra", h.commit("main", files{"shop/preview.yaml": "accepted", "old/preview.yaml/x": "x"}))
 		h.commit("feature", files{
 			"gitswarm.yaml":     "environments: {prod: {stacks: [{path: blog}, {path: shop, files: [preview.yaml, compose.yaml], variables: {A: b, GITSWARM_PREVIEW: x}}]}}\n",
-			"shop/compose.yaml": webV2, "shop/preview.yaml": "x", "blog/preview.yaml": "new", "docs/README": "x", "old/preview.yaml": "file",
+			"shop/compose.yaml": webV2, "shop/preview.yaml": "x", "blog/preview.yaml": "new", "old/preview.yaml": "file",
 		})
 		h.start("pr-1", 0, "shop", "blog")
 		shop := h.rendered["pr-1-shop"]
 		equal(t, "files of shop", shop.Found.Files, []string{"shop/compose.yaml", "shop/preview.yaml"})
-		equal(t, "variables of shop", shop.Found.Variables, files{"A": "b", "GITSWARM_PREVIEW": "pr-1"})
+		equal(t, "variables of shop", shop.Found.Variables["A"]+" "+shop.Found.Variables["GITSWARM_PREVIEW"], "b pr-1")
 		equal(t, "files of blog", h.rendered["pr-1-blog"].Found.Files, []string{"blog/compose.yaml"})
 
 		tree := shop.Tree(commitfiles.Of(shop.From.Tree))
 		for name, want := range (files{
-			"shop/preview.yaml": "accepted", "docs/preview.yaml": "deleted", "shop/compose.yaml": webV2, "blog/preview.yaml": "new", "old/preview.yaml": "file",
+			"shop/preview.yaml": "accepted", "shop/compose.yaml": webV2, "blog/preview.yaml": "new", "old/preview.yaml": "file",
 		}) {
 			if got, err := tree.ReadFile(name, 1<<10); err != nil || string(got) != want {
 				t.Errorf("ReadFile(%s) = %q, %v; want %q", name, got, err, want)
 			}
 		}
-		for dir, first := range map[string]compose.Entry{"shop": {Name: "compose.yaml", Size: int64(len(webV2))}, "docs": {Name: "README", Size: 1}} {
-			entries, err := tree.ReadDir(dir)
-			must(t, err)
-			override, _ := tree.ReadFile(dir+"/preview.yaml", 1<<10)
-			first.Kind = compose.KindFile
-			equal(t, "entries of "+dir, entries, []compose.Entry{first, {Name: "preview.yaml", Kind: compose.KindFile, Size: int64(len(override))}})
-		}
+		entries, err := tree.ReadDir("shop")
+		must(t, err)
+		equal(t, "entries", entries, []compose.Entry{
+			{Name: "compose.yaml", Kind: compose.KindFile, Size: int64(len(webV2))}, {Name: "preview.yaml", Kind: compose.KindFile, Size: 8},
+		})
 		if _, err := tree.ReadDir("missing"); !errors.Is(err, fs.ErrNotExist) {
 			t.Errorf("ReadDir(missing) = %v, want fs.ErrNotExist", err)
 		}

@@ -41,6 +41,13 @@ func (r *Runner) stopIdle(ctx context.Context, view *store.View, watch *previews
 		if !watch.Stops(preview, slices.Min(idleFor), time.Now()) {
 			continue
 		}
+		if whole, _ := view.PreviewEnvironment(preview.Source, preview.Name); whole.Change != 0 { // one of an earlier release keeps the others
+			for _, record := range whole.Stacks {
+				if !slices.Contains(names, record.Name) {
+					names = append(names, record.Name) // it has no domain, and sleeps with those that do
+				}
+			}
+		}
 		stop := &store.SetIdle{Stacks: names, Idle: true, Index: view.Index(), Why: "no request for " + status.Ago(preview.IdleAfter)}
 		if _, err := r.Store.Propose(ctx, store.Command{SetIdle: stop}); err != nil && ctx.Err() == nil {
 			r.Log.Warn("failed to stop idle preview; will retry", "preview", preview.Name, "err", err)

@@ -3,18 +3,68 @@ package pullrequests
 import (
 	"context"
 	"errors"
+	"io/fs"
+	"maps"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/gitsync/compose"
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 )
 
-// tree returns the files to build the preview from. These are the pull request's files, except that
-// override files come from the source's accepted commit. Encrypted files are decrypted only with
-// the preview keys.
-func (a *applier) tree(files compose.Tree) compose.Tree {
-	return &overlay{Tree: files, accepted: a.accepted.Tree, names: a.rules.Overrides, open: a.open}
+// maxOverrideSize bounds what is read of an override file to find the files that it names.
+const maxOverrideSize = 1 << 20
+
+// pathLike matches the words of a Compose file that may be relative paths.
+var pathLike = lazyregexp.New(`[\w.][\w./@+-]*`)
+
+// addOverrides appends the override files to a member's Compose files, and returns the tree to read them from.
+// The tracked branch's version of each is merged last. The pull request's comes before it if the pull request
+// has written it, so that it can add settings for what it introduces.
+func (a *applier) addOverrides(rendering *Rendering, m *member) *overlay {
+	files := &overlay{accepted: a.accepted.Tree, tracked: map[string]string{}, placeholders: map[string]string{}, open: a.open}
+	tracked, isTracked := a.trackedStack(m.found)
+	found, overrides := &rendering.Found, &compose.PreviewOverrides{Services: map[string]string{}}
+	for _, name := range a.rules.Overrides {
+		own, theirs := path.Join(found.Dir, name), path.Join(tracked.Dir, name)
+		if !isTracked {
+			theirs = own
+		}
+		hasOwn, hasTheirs := isFile(a.commit.Tree, own), isFile(a.accepted.Tree, theirs)
+		written := hasOwn && (a.changed == nil || slices.Contains(a.changed, own))
+		if hasTheirs {
+			ownText, _ := a.commit.Tree.ReadFile(own, maxOverrideSize)
+			text, _ := a.accepted.Tree.ReadFile(theirs, maxOverrideSize) // loading reports the error
+			written = written && string(ownText) != string(text)
+			files.addNamedFiles(a.commit.Tree, found.Dir, path.Dir(theirs), text)
+		} else if !written {
+			continue
+		}
+		found.Files = slices.DeleteFunc(slices.Clone(found.Files), func(file string) bool { return file == own })
+		if written {
+			found.Files, overrides.Files = append(found.Files, own), append(overrides.Files, own)
+			own += "@" + path.Base(a.accepted.Revision.Branch()) // the name that errors show for the other version
+		}
+		if hasTheirs {
+			found.Files, overrides.Files, files.tracked[own] = append(found.Files, own), append(overrides.Files, own), theirs
+		}
+	}
+	if deployed := a.deployed[m.Stack].WithoutPreStart(); deployed != nil {
+		for _, service := range deployed.Services {
+			if overrides.Services[service.Name] = service.Task.Image; service.Build != nil {
+				overrides.Services[service.Name] = ""
+			}
+		}
+	}
+	rendering.Overrides = overrides
+	return files
+}
+
+func isFile(tree *gitsync.Tree, name string) bool {
+	entry, err := tree.Stat(name)
+	return err == nil && entry.Mode.IsRegular()
 }
 
 // open decrypts a file with the preview keys.
@@ -28,47 +78,65 @@ func (a *applier) open(name string, data []byte) ([]byte, error) {
 	return plaintext, err
 }
 
-// An overlay is a pull request's file tree with some files replaced by their versions in the
-// source's accepted commit. The replaced files are selected by base name, in any directory.
+// An overlay is a pull request's file tree with some files from the source's accepted commit. Encrypted
+// files are decrypted only with the preview keys.
 type overlay struct {
 	compose.Tree
 	accepted *gitsync.Tree
-	names    []string
+	tracked  map[string]string // the path in accepted for each file that comes from there
 	open     func(name string, data []byte) ([]byte, error)
+
+	placeholders map[string]string // for the address variables in the files that were read
+}
+
+// addNamedFiles adds the files that an override file names and the pull request lacks, such as an env_file
+// that is newer than the pull request.
+func (o *overlay) addNamedFiles(own *gitsync.Tree, dir, trackedDir string, override []byte) {
+	for _, word := range pathLike.FindAllString(string(override), -1) {
+		name, theirs := path.Join(dir, word), path.Join(trackedDir, word)
+		if _, err := own.Stat(name); errors.Is(err, fs.ErrNotExist) && isFile(o.accepted, theirs) {
+			o.tracked[name] = theirs
+		}
+	}
 }
 
 // Open decrypts a file.
-func (o *overlay) Open(name string, data []byte) ([]byte, error) { return o.open(name, data) }
-
-// overrides looks up a path in the source's accepted commit. It returns false if the pull request's
-// version of the file should be used instead.
-func (o *overlay) overrides(name string) (entry gitsync.Entry, ok bool) {
-	if !slices.Contains(o.names, path.Base(name)) {
-		return entry, false
-	}
-	entry, err := o.accepted.Stat(name)
-	return entry, err == nil && entry.Mode.IsRegular()
+func (o *overlay) Open(name string, data []byte) ([]byte, error) {
+	return o.noteVariables(o.open(name, data))
 }
 
 // ReadFile returns a file's content.
 func (o *overlay) ReadFile(name string, limit int64) ([]byte, error) {
-	if _, ok := o.overrides(name); ok {
-		return o.accepted.ReadFile(name, limit)
+	if theirs, ok := o.tracked[name]; ok {
+		return o.noteVariables(o.accepted.ReadFile(theirs, limit))
 	}
-	return o.Tree.ReadFile(name, limit)
+	return o.noteVariables(o.Tree.ReadFile(name, limit))
 }
 
-// ReadDir lists a directory, including its override files.
+func (o *overlay) noteVariables(data []byte, err error) ([]byte, error) {
+	addPlaceholders(o.placeholders, data)
+	return data, err
+}
+
+// ReadDir lists a directory, including what comes from the accepted commit.
 func (o *overlay) ReadDir(dir string) ([]compose.Entry, error) {
 	entries, err := o.Tree.ReadDir(dir)
-	if err != nil {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	for _, name := range o.names {
-		if entry, ok := o.overrides(path.Join(dir, name)); ok {
-			entries = append(slices.DeleteFunc(slices.Clone(entries), func(e compose.Entry) bool { return e.Name == name }),
-				compose.Entry{Name: name, Kind: compose.KindFile, Size: entry.Size})
+	prefix := strings.TrimPrefix(path.Clean(dir)+"/", "./")
+	for _, name := range slices.Sorted(maps.Keys(o.tracked)) {
+		below, inside := strings.CutPrefix(name, prefix)
+		if !inside {
+			continue
 		}
+		stat, _ := o.accepted.Stat(o.tracked[name])
+		entry := compose.Entry{Name: below, Kind: compose.KindFile, Size: stat.Size}
+		if parent, _, nested := strings.Cut(below, "/"); nested {
+			entry = compose.Entry{Name: parent, Kind: compose.KindFolder}
+		}
+		entries = slices.DeleteFunc(slices.Clone(entries), func(e compose.Entry) bool { return e.Name == entry.Name })
+		entries, err = append(entries, entry), nil
 	}
-	return entries, nil
+	return entries, err
 }

@@ -13,12 +13,14 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
+	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/previews"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -88,15 +90,41 @@ type Rendering struct {
 
 	Preview string // name of the preview, which scopes its builds
 
+	Former    swarm.StackName           // the stack of the preview that this one continues; empty if it is not renamed
+	Overrides *compose.PreviewOverrides // the override files among those of Found
+	Shared    map[string]string         // generated values; one map for all stacks of a request
+
 	// Inspect, if set, receives the loaded stack instead of Make, and rendering stops there.
 	Inspect func(compose.Loaded)
 }
 
 // A Runner applies, extends and removes previews on request, and removes expired previews.
-type Runner struct{ Config }
+type Runner struct {
+	Config
+	busy sync.Map // has a channel for each preview that a request is changing, closed when it is done
+}
 
 // New returns a Runner.
-func New(config Config) *Runner { return &Runner{config} }
+func New(config Config) *Runner { return &Runner{Config: config} }
+
+// lock waits for the other requests that change a preview. Each builds on the stored request.
+func (r *Runner) lock(ctx context.Context, source swarm.SourceID, name string) (unlock func(), _ error) {
+	key, done := [2]string{string(source), name}, make(chan struct{})
+	for {
+		other, taken := r.busy.LoadOrStore(key, done)
+		if !taken {
+			return func() { r.busy.Delete(key); close(done) }, nil
+		}
+		select {
+		case <-other.(chan struct{}):
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// maxAttempts bounds how often a request is rendered while its stacks change, as they do when a build ends.
+const maxAttempts = 3
 
 // ApplyPreview starts a preview or updates it in place. Its stacks are accepted atomically.
 func (r *Runner) ApplyPreview(ctx context.Context, order control.PreviewOrder, by string) (control.PreviewLogin, error) {
@@ -106,8 +134,7 @@ func (r *Runner) ApplyPreview(ctx context.Context, order control.PreviewOrder, b
 	if err := previews.CheckName(order.Name); err != nil {
 		return control.PreviewLogin{}, failure.Invalid(err.Error(), "")
 	}
-	a := &applier{Runner: r, order: order, by: by, view: r.Store.View(), now: time.Now().UTC()}
-	login, err := a.apply(ctx)
+	login, err := r.apply(ctx, order, by)
 	if errors.Is(err, store.ErrStale) {
 		return login, failure.Conflict("preview "+order.Name+": changed meanwhile by another request", "apply it again")
 	}
@@ -117,12 +144,62 @@ func (r *Runner) ApplyPreview(ctx context.Context, order control.PreviewOrder, b
 	return login, nil
 }
 
+func (r *Runner) apply(ctx context.Context, order control.PreviewOrder, by string) (login control.PreviewLogin, _ error) {
+	source, err := resolveSource(r.Store.View(), order.Source)
+	if err != nil {
+		return login, err
+	}
+	unlock, err := r.lock(ctx, source.ID, order.Name)
+	if err != nil {
+		return login, err
+	}
+	defer unlock()
+	for range maxAttempts {
+		a := &applier{Runner: r, order: order, by: by, source: source, view: r.Store.View(), now: time.Now().UTC(), shared: map[string]string{}}
+		if login, err = a.apply(ctx); !errors.Is(err, store.ErrStale) {
+			break
+		}
+	}
+	return login, err
+}
+
+// PreviewLogin returns the stacks and credentials of a preview. It changes nothing.
+func (r *Runner) PreviewLogin(ctx context.Context, source swarm.SourceID, name string) (login control.PreviewLogin, _ error) {
+	preview, err := r.find(source, name)
+	if err != nil {
+		return login, err
+	}
+	for _, record := range preview.Stacks {
+		login.Stacks = append(login.Stacks, record.Name)
+	}
+	if preview.Login == "" {
+		return login, nil
+	}
+	password, err := r.Blobs.Get(ctx, preview.Login)
+	if err != nil {
+		return login, fmt.Errorf("read the password of preview %s: %w", name, err)
+	}
+	login.User, login.Password = user, string(password)
+	return login, nil
+}
+
 // EndPreview removes a preview and all of its resources. It is called on request and when the
 // preview's pull request is closed.
 func (r *Runner) EndPreview(ctx context.Context, source swarm.SourceID, name, by string) ([]swarm.StackName, error) {
 	preview, err := r.find(source, name)
 	if err != nil {
 		return nil, err
+	}
+	unlock, err := r.lock(ctx, preview.Source, name)
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+	if preview, err = r.find(preview.Source, name); err != nil { // it may have gained stacks
+		return nil, err
+	}
+	for i := range preview.Stacks {
+		preview.Stacks[i].Version = 0 // a build that ends meanwhile must not void the removal
 	}
 	return r.removeStacks(ctx, preview.Stacks, by)
 }
@@ -150,13 +227,12 @@ func (r *Runner) ExtendPreview(ctx context.Context, source swarm.SourceID, name 
 	for _, record := range preview.Stacks {
 		extended := *record.Preview
 		extended.Until, extended.Idle = until, time.Time{}
-		head := record.Accepted
-		if record.AwaitsBuild() {
-			head = record.Head
+		update := revisions.Update(record, record.Accepted, nil)
+		if record.AwaitsBuild() || record.Held() {
+			update = revisions.Update(record, record.Head, nil)
 		}
-		accept.Stacks = append(accept.Stacks, store.AcceptStack{
-			Name: record.Name, Path: record.Path, Head: head, Warnings: record.Warnings, Version: record.Version, Preview: &extended,
-		})
+		update.Preview = &extended
+		accept.Stacks = append(accept.Stacks, update)
 	}
 	return until, r.Store.Admit(ctx, store.Command{By: by, AcceptStacks: accept})
 }
@@ -183,11 +259,16 @@ func (r *Runner) removeStacks(ctx context.Context, records []swarm.StackRecord, 
 	accept := &store.AcceptStacks{}
 	for _, record := range records {
 		names = append(names, record.Name)
-		accept.Stacks = append(accept.Stacks, store.AcceptStack{
-			Name: record.Name, Path: record.Path, Head: swarm.Rendered{Revision: record.Head.Revision}, Removed: true, Version: record.Version,
-		})
+		accept.Stacks = append(accept.Stacks, removal(record))
 	}
 	return names, r.Store.Admit(ctx, store.Command{By: by, AcceptStacks: accept})
+}
+
+func removal(record swarm.StackRecord) store.AcceptStack {
+	return store.AcceptStack{
+		Name: record.Name, Path: record.Path, Head: swarm.Rendered{Revision: record.Head.Revision}, Removed: true, Released: record.Gate != nil,
+		Version: record.Version,
+	}
 }
 
 // rules returns the preview rules and the commit that they were read from. The rules always come

@@ -133,7 +133,9 @@ func (w wait) judgeAsked(r swarm.StackRecord, source swarm.Source) (Outcome, boo
 	case w.goal.IgnoreBuilds || len(w.goal.Services) > 0: // commands that start builds wait for the whole stack
 	case awaitsRequestedBuild(r):
 		return w.judgeBuild(r)
-	case manual.ApplyRefused(r):
+	case r.Preview != nil && r.Held() && !r.Problem.Hold.Blocked:
+		return Outcome{Text: fmt.Sprintf("%s: %s", r.Name, r.Problem.Text)}, false
+	case manual.ApplyRefused(r), r.Preview != nil && r.Problem != nil && r.Problem.Kind != swarm.ProblemQuarantine:
 		return refusedOutcome(r), true
 	}
 	begun := r.Rollout.To.Key() == r.Accepted.Key() || quarantined(r, r.Accepted)

@@ -291,6 +291,9 @@ func (ch *change) gone(record swarm.StackRecord) {
 			ch.marks.node(v.Node)
 		}
 	}
+	if record.Preview != nil {
+		ch.forgetVolumeNames(record.Name)
+	}
 	remove(ch.txn, tableStacks, record)
 	ch.orphanKeyspace(record)
 	ch.dropPreviewGenerated(record.Name)

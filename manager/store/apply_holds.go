@@ -19,7 +19,7 @@ func (ch *change) gateFor(id swarm.SourceID, record swarm.StackRecord, s AcceptS
 	switch {
 	case s.Released:
 		return nil
-	case s.Applied != nil && s.Joint.Waits:
+	case s.Applied != nil && s.Joint.Waits, s.Gated:
 		return &swarm.Gate{Revision: s.Head.Revision}
 	case id == "", record.Gate != nil && record.Gate.Revision == s.Head.Revision:
 		return record.Gate

@@ -130,6 +130,9 @@ func (ch *change) takeOver(record *swarm.StackRecord, t swarm.Transfer) {
 		}
 		return
 	}
+	if former.Preview != nil {
+		ch.followRenamedNetworks(former.Preview, t.From, record.Name)
+	}
 	former.Source, former.Path, former.Warnings, former.Inputs = record.Source, record.Path, record.Warnings, record.Inputs
 	former.Gate, former.Applied, former.Transfer = record.Gate, record.Applied, nil
 	former.Joint = swarm.Joint{ // it cannot return to a revision of its former name

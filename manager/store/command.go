@@ -144,6 +144,7 @@ type AcceptStack struct {
 	Inputs swarm.Inputs `cbor:"80,keyasint,omitzero"` // of Head
 
 	Released bool `cbor:"240,keyasint,omitempty"` // Head has passed its gate
+	Gated    bool `cbor:"500,keyasint,omitempty"` // Head waits for other stacks of its preview
 	Retry    bool `cbor:"375,keyasint,omitempty"` // Head leaves the quarantine
 
 	// KeepsBuildFailure means that Head is unbuilt, and needs a build that the stack's problem reports as failed.

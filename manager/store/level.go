@@ -93,7 +93,7 @@ func (c Command) spares(field string) bool {
 		return true
 	case fieldOf[Decide]("Undisturbed"): // the budget is then checked only in the proposer's view
 		return true
-	case fieldOf[AcceptStacks]("Preview"): // the request is then inferred from the stacks
+	case fieldOf[AcceptStacks]("Preview"), fieldOf[AcceptStack]("Gated"): // a preview is then a set of loose stacks
 		return true
 	case fieldOf[AcceptStack]("Retry"): // the content then stays quarantined
 		return true

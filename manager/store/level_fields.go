@@ -395,6 +395,7 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.Rollout]("Handover"):  swarm.ChangeLevel,
 		fieldOf[swarm.Rollout]("Withdrawn"): swarm.ChangeLevel,
 
+		fieldOf[AcceptStack]("Gated"):        previewenv.Level,
 		fieldOf[AcceptStacks]("Preview"):     previewenv.Level,
 		fieldOf[Command]("SetPreviewAccess"): previewenv.Level,
 		fieldOf[row]("Preview"):              previewenv.Level,

@@ -14,7 +14,7 @@ func previewKey(source swarm.SourceID, name string) string { return string(sourc
 
 // PreviewEnvironments returns all previews, sorted by source and name.
 func (v *View) PreviewEnvironments() []previewenv.Preview {
-	return previewenv.Join(v.Previews(), v.previewRecord)
+	return previewenv.Join(v.Previews(), v.PreviewRecord)
 }
 
 // PreviewEnvironment returns one preview of a source.
@@ -23,19 +23,20 @@ func (v *View) PreviewEnvironment(source swarm.SourceID, name string) (previewen
 	stacks = slices.DeleteFunc(stacks, func(r swarm.StackRecord) bool {
 		return r.Preview == nil || r.Preview.Source != source || r.Preview.Name != name
 	})
-	if found := previewenv.Join(stacks, v.previewRecord); len(found) > 0 {
+	if found := previewenv.Join(stacks, v.PreviewRecord); len(found) > 0 {
 		return found[0], true
 	}
 	return previewenv.Preview{}, false
 }
 
-func (v *View) previewRecord(source swarm.SourceID, name string) (previewenv.Record, bool) {
+// PreviewRecord returns the stored record of a preview. One that an earlier release deployed has none.
+func (v *View) PreviewRecord(source swarm.SourceID, name string) (previewenv.Record, bool) {
 	return get[previewenv.Record](v.txn, tablePreviews, previewKey(source, name))
 }
 
 // putPreviewRequest stores the request that a command's stacks were rendered from.
 func (ch *change) putPreviewRequest(next previewenv.Record) {
-	old, _ := ch.view().previewRecord(next.Source, next.Name)
+	old, _ := ch.view().PreviewRecord(next.Source, next.Name)
 	next.Change, next.Access = old.Change, old.Access
 	put(ch.txn, tablePreviews, next)
 	ch.dropPreviewIfEmpty(next.Source, next.Name)
@@ -43,7 +44,7 @@ func (ch *change) putPreviewRequest(next previewenv.Record) {
 
 // dropPreviewIfEmpty removes the record of a preview whose stacks are all being removed.
 func (ch *change) dropPreviewIfEmpty(source swarm.SourceID, name string) {
-	if record, stored := ch.view().previewRecord(source, name); stored {
+	if record, stored := ch.view().PreviewRecord(source, name); stored {
 		if _, runs := ch.view().PreviewEnvironment(source, name); !runs {
 			remove(ch.txn, tablePreviews, record)
 		}
@@ -53,7 +54,7 @@ func (ch *change) dropPreviewIfEmpty(source swarm.SourceID, name string) {
 // notePreviewChange links the newest change to the preview that it deploys a stack of.
 func (ch *change) notePreviewChange(stack swarm.StackName) {
 	if record, _ := ch.view().Stack(stack); record.Preview != nil {
-		if preview, stored := ch.view().previewRecord(record.Preview.Source, record.Preview.Name); stored {
+		if preview, stored := ch.view().PreviewRecord(record.Preview.Source, record.Preview.Name); stored {
 			preview.Change = ch.meta.Changes
 			put(ch.txn, tablePreviews, preview)
 		}
@@ -71,4 +72,37 @@ func (ch *change) setPreviewAccess(update previewenv.AccessUpdate) error {
 		ch.marks.stack(stack.Name)
 	}
 	return nil
+}
+
+// followRenamedNetworks keeps the other stacks of a preview on the networks that a renamed one has taken along.
+func (ch *change) followRenamedNetworks(preview *swarm.Preview, from, to swarm.StackName) {
+	others, _ := ch.view().PreviewEnvironment(preview.Source, preview.Name)
+	for _, stack := range others.Stacks {
+		for _, t := range values(ch.tasks.of(stack.Name)) {
+			t.Addresses = moved(t.Addresses, from, to)
+			ch.tasks.put(t)
+		}
+		for _, e := range ch.view().EndpointsOf(stack.Name) {
+			e.VIPs = moved(e.VIPs, from, to)
+			put(ch.txn, tableEndpoints, e)
+		}
+		ch.marks.stack(stack.Name)
+	}
+}
+
+// forgetVolumeNames removes the names of the volumes that go with a preview's stack.
+func (ch *change) forgetVolumeNames(stack swarm.StackName) {
+	for _, name := range ch.view().VolumeNames() {
+		if swarm.ServiceID(name.Name).Stack() == stack {
+			remove(ch.txn, tableVolumeNames, name)
+		}
+	}
+}
+
+// HostGrants returns the grants that decide whether a stack may share a domain.
+func (v *View) HostGrants(stack swarm.StackName) []swarm.Grant {
+	if record, _ := v.Stack(stack); record.Preview != nil {
+		return append(slices.Clip(v.Grants()), previewenv.SharedDomains(stack, v.Previews())...)
+	}
+	return v.Grants()
 }

@@ -1,0 +1,113 @@
+package pullrequests
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
+	"github.com/gitswarm/gitswarm/manager/previews"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// The variables that describe a preview to its Compose files. The last two also exist with a service's name
+// as a suffix, as in GITSWARM_PREVIEW_URL_API.
+const (
+	nameVariable   = "GITSWARM_PREVIEW"
+	commitVariable = "GITSWARM_PREVIEW_COMMIT"
+	urlVariable    = "GITSWARM_PREVIEW_URL"
+	hostVariable   = "GITSWARM_PREVIEW_HOST"
+)
+
+var (
+	addressVariable = lazyregexp.New(`GITSWARM_PREVIEW_(?:URL|HOST)\w*(?::\?)?`)
+	notInVariable   = lazyregexp.New(`\W`)
+)
+
+// addPlaceholders adds a stand-in for each address variable in a file. It is empty unless the file requires
+// a value, so that a default applies, as in host: ${GITSWARM_PREVIEW_HOST:-shop.example.org}.
+func addPlaceholders(placeholders map[string]string, file []byte) {
+	for _, match := range addressVariable.FindAllString(string(file), -1) {
+		name, required := strings.CutSuffix(match, ":?")
+		if required {
+			placeholders[name] = "preview.invalid"
+		} else if _, known := placeholders[name]; !known {
+			placeholders[name] = ""
+		}
+	}
+}
+
+// An address is one domain of a service in the preview.
+type address struct {
+	swarm.PreviewHost
+	service string
+	scheme  string
+	foreign bool // of another stack than the one that is being rendered
+}
+
+// addresses returns the preview's domains in the order of their importance for a member: its own before
+// those of other stacks, and then the shortest first, because that is usually the front page.
+func (a *applier) addresses(own *member) (all []address) {
+	for _, m := range a.members {
+		if m.loaded == nil {
+			continue
+		}
+		for _, service := range m.loaded.Stack.Services {
+			for _, route := range service.Routes {
+				for _, host := range route.Rule.Hosts() {
+					next := address{service: service.Name, scheme: "http", foreign: m != own}
+					next.Production, next.Preview = host, previews.HostName(a.rules.Host, a.order.Name, string(m.Stack), service.Name, host)
+					if route.TLS {
+						next.scheme = "https"
+					}
+					if route.Closed == "" && !strings.HasPrefix(host, "*") {
+						all = append(all, next)
+					}
+				}
+			}
+		}
+	}
+	rank := map[bool]int{true: 1}
+	slices.SortStableFunc(all, func(a, b address) int {
+		return cmp.Or(rank[a.foreign]-rank[b.foreign], len(a.Production)-len(b.Production), len(b.scheme)-len(a.scheme))
+	})
+	return all
+}
+
+// addressVariables returns the variables for addresses. The first address has precedence.
+func addressVariables(addresses []address) map[string]string {
+	variables := map[string]string{}
+	for _, a := range slices.Backward(addresses) {
+		for _, suffix := range []string{"", "_" + notInVariable.ReplaceAllString(strings.ToUpper(a.service), "_")} {
+			variables[urlVariable+suffix], variables[hostVariable+suffix] = a.scheme+"://"+a.Preview, a.Preview
+		}
+	}
+	return variables
+}
+
+// withProductionHosts undoes the effect of a host variable on a stack's routes, which are translated next.
+// A Compose file often uses one variable for both its route and the application's settings.
+func withProductionHosts(stack swarm.Stack, addresses []address) swarm.Stack {
+	var restore func(swarm.RouteRule) swarm.RouteRule
+	restore = func(rule swarm.RouteRule) swarm.RouteRule {
+		rule.Values, rule.Rules = slices.Clone(rule.Values), slices.Clone(rule.Rules)
+		for i, host := range rule.Values {
+			if at := slices.IndexFunc(addresses, func(a address) bool { return a.Preview == host }); at >= 0 && rule.Match == swarm.MatchHost {
+				rule.Values[i] = addresses[at].Production
+			}
+		}
+		for i := range rule.Rules {
+			rule.Rules[i] = restore(rule.Rules[i])
+		}
+		return rule
+	}
+	stack.Services = slices.Clone(stack.Services)
+	for i := range stack.Services {
+		routes := slices.Clone(stack.Services[i].Routes)
+		for j := range routes {
+			routes[j].Rule = restore(routes[j].Rule)
+		}
+		stack.Services[i].Routes = routes
+	}
+	return stack
+}

@@ -1,0 +1,140 @@
+package pullrequests
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/gitswarm/gitswarm/gitsync/compose"
+	"github.com/gitswarm/gitswarm/internal/previewenv"
+	"github.com/gitswarm/gitswarm/manager/api/failure"
+	"github.com/gitswarm/gitswarm/manager/previews"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// rendering returns the request to load a member with its override files and the given variables.
+func (a *applier) rendering(m *member, addresses map[string]string) (Rendering, *overlay) {
+	found := m.found
+	found.Name, found.Variables = previewenv.StackName(a.order.Name, m.Stack), map[string]string{}
+	for _, variables := range []map[string]string{m.found.Variables, addresses, m.variables} {
+		maps.Copy(found.Variables, variables)
+	}
+	found.Variables[nameVariable], found.Variables[commitVariable] = a.order.Name, a.commit.Revision.Commit()
+	rendering := Rendering{Source: a.source, Preview: a.order.Name, From: a.commit, Found: found, Former: a.former(m.found), Shared: a.shared}
+	files := a.addOverrides(&rendering, m)
+	rendering.Tree = func(tree compose.Tree) compose.Tree {
+		files.Tree = tree
+		return files
+	}
+	return rendering, files
+}
+
+// inspect loads a member without converting it. The preview's addresses follow from the result, so a stack
+// that cannot be loaded without them gets placeholders.
+func (a *applier) inspect(ctx context.Context, m *member) error {
+	placeholders := map[string]string{}
+	for range maxInspections {
+		rendering, files := a.rendering(m, placeholders)
+		rendering.Inspect = func(loaded compose.Loaded) { m.loaded = &loaded }
+		if _, err := a.Stacks.Render(ctx, rendering); err != nil {
+			return err
+		}
+		known := len(placeholders)
+		if maps.Copy(placeholders, files.placeholders); m.loaded != nil || len(placeholders) == known {
+			break
+		}
+	}
+	return nil
+}
+
+// maxInspections bounds the attempts to load a member. Each may reach files with further variables.
+const maxInspections = 4
+
+// render converts and judges the members. It leaves out the dependencies that are refused.
+func (a *applier) render(ctx context.Context, preview *swarm.Preview) ([]store.AcceptStack, error) {
+	topology := a.topology()
+	var stacks []store.AcceptStack
+	var rejections []string
+	for _, m := range a.members {
+		rendered, err := a.renderMember(ctx, m, topology)
+		if err != nil {
+			return nil, err
+		}
+		if problem := rendered.Problem; problem != nil {
+			lines := problemLines(m.Stack, problem)
+			if m.neededBy != "" {
+				a.leaveOut(m, lines[0])
+				return a.render(ctx, preview)
+			}
+			rejections = append(rejections, lines...)
+		}
+		m.After = slices.DeleteFunc(a.deploysAfter(m), func(name swarm.StackName) bool { return a.member(name) == nil })
+		rendered.Preview, rendered.Gated = preview, len(m.After) > 0
+		stacks = append(stacks, rendered)
+	}
+	return stacks, rejectionError(rejections)
+}
+
+func (a *applier) renderMember(ctx context.Context, m *member, topology previews.Topology) (store.AcceptStack, error) {
+	record, _ := a.view.Stack(previewenv.StackName(a.order.Name, m.Stack))
+	if _, err := previews.StackName(a.order.Name, a.source.ID, m.Stack, record, a.view.Grants()); err != nil {
+		return store.AcceptStack{}, failure.Conflict(err.Error(), "")
+	}
+	addresses := a.addresses(m)
+	rendering, _ := a.rendering(m, addressVariables(addresses))
+	rendering.Fresh = slices.Sorted(maps.Values(a.order.Images))
+	rendering.Make = func(loaded compose.Loaded) previews.Result {
+		return previews.Render(previews.Request{
+			Name: a.order.Name, Stack: withProductionHosts(loaded.Stack, addresses), Rules: a.rules, Images: m.Images,
+			Login: htpasswdEntry(a.password), Place: loaded.Place, Topology: topology,
+		})
+	}
+	return a.Stacks.Render(ctx, rendering)
+}
+
+// topology describes the members and their surroundings, so that each can be connected to the others.
+func (a *applier) topology() previews.Topology {
+	t := previews.Topology{
+		Networks: a.view.Networks(), Absent: map[swarm.NetworkID][]string{}, OldManagers: !a.Store.Speaks(swarm.IngressLevel),
+	}
+	for _, m := range a.members {
+		if m.loaded != nil {
+			t.Stacks = append(t.Stacks, m.loaded.Stack)
+		}
+		former := a.former(m.found)
+		for i, network := range t.Networks { // a renamed stack takes its networks along
+			if name, owns := strings.CutPrefix(string(network.ID), string(former)+"/"); owns && former != "" {
+				t.Networks[i].ID = swarm.NewNetworkID(previewenv.StackName(a.order.Name, m.Stack), name)
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(a.deployed)) {
+		if stack := a.deployed[name]; a.member(name) == nil {
+			for id := range a.servicesByNetwork(stack.Name, stack) {
+				t.Absent[id] = append(t.Absent[id], string(name))
+			}
+		}
+	}
+	return t
+}
+
+// findingLine formats a finding, with its location if it has one.
+func findingLine(f swarm.Finding) string {
+	if f.File == "" {
+		return f.Text
+	}
+	return compose.FindingText(f)
+}
+
+// problemLines returns one line per finding, with its file and line number.
+func problemLines(stack swarm.StackName, problem *swarm.Problem) (lines []string) {
+	for _, f := range problem.Refuse {
+		lines = append(lines, findingLine(f))
+	}
+	if len(lines) == 0 {
+		lines = append(lines, string(stack)+": "+problem.Text)
+	}
+	return lines
+}
