@@ -13,6 +13,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose/routes/overlap"
+	"github.com/gitswarm/gitswarm/internal/previewenv"
 	"github.com/gitswarm/gitswarm/manager/api/access"
 	"github.com/gitswarm/gitswarm/manager/claims"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -70,13 +71,14 @@ func (s *Server) certificateRoutes(to router) {
 // its routes.
 func hostValidator(view View) func(swarm.ServiceID, []swarm.Route) error {
 	cluster, _ := view.Cluster()
-	endpoints, grants := view.Endpoints(), view.Grants()
+	endpoints, grants, stacks := view.Endpoints(), view.Grants(), view.Stacks()
 	return func(id swarm.ServiceID, wanted []swarm.Route) error {
 		var current []swarm.Route
 		if i, found := slices.BinarySearchFunc(endpoints, id, func(e swarm.Endpoint, id swarm.ServiceID) int { return cmp.Compare(e.Service, id) }); found {
 			current = endpoints[i].Routes
 		}
-		_, err := claims.Hosts(id, cluster.Settings.Routes(wanted), current, endpoints, grants, overlap.Hides)
+		granted := slices.Concat(grants, previewenv.SharedDomains(id.Stack(), stacks))
+		_, err := claims.Hosts(id, cluster.Settings.Routes(wanted), current, endpoints, granted, overlap.Hides)
 		return err
 	}
 }

@@ -199,7 +199,7 @@ func endpointFor(id swarm.ServiceID, service swarm.Service, had swarm.Endpoint, 
 	given := swarm.Endpoint{Service: id, Mode: service.Endpoint, PortNames: service.PortNames, Names: service.Names, Callers: service.Callers, Routes: cluster.Settings.Routes(service.Routes)}
 	if len(given.Routes) > 0 {
 		var err error
-		if given.Routes, err = claims.Hosts(id, given.Routes, had.Routes, others(), all.view.Grants(), overlap.Hides); err != nil {
+		if given.Routes, err = claims.Hosts(id, given.Routes, had.Routes, others(), all.view.HostGrants(id.Stack()), overlap.Hides); err != nil {
 			return given, err
 		}
 	}

@@ -165,7 +165,7 @@ func (h *handovers) exclusive(m move) bool {
 	}
 	holder := []swarm.Endpoint{{Service: m.from.service, Routes: []swarm.Route{m.from.narrowed()}}}
 	own, _ := h.view.Endpoint(m.to.service)
-	_, err := claims.Hosts(m.to.service, []swarm.Route{m.to.narrowed()}, own.Routes, holder, h.view.Grants(), overlap.Hides)
+	_, err := claims.Hosts(m.to.service, []swarm.Route{m.to.narrowed()}, own.Routes, holder, h.view.HostGrants(m.to.service.Stack()), overlap.Hides)
 	return err != nil
 }
 
