@@ -29,7 +29,7 @@ func commandsByOperation() map[string][]string {
 		"list-routes": {"route ls"}, "find-route": {"route check"}, "list-certificates": {"cert ls"}, "get-root": {"cert root"}, "set-certificate": {"cert set"}, "remove-certificate": {"cert rm"}, "replace-certificate": nil, "retry-certificates": {"cert retry"},
 
 		"plan": {"plan"}, "plan-outage": {"plan --without"}, "plan-tree": {"plan DIRECTORY"}, "sync-source": {"source sync"}, "apply": {"stack apply"}, "up": {"up"}, "down": {"down"}, "get-local": nil,
-		"list-previews": {"preview ls"}, "apply-preview": {"preview apply"}, "extend-preview": {"preview extend"}, "remove-preview": {"preview rm"},
+		"list-previews": {"preview ls"}, "inspect-preview": {"preview inspect"}, "apply-preview": {"preview apply"}, "extend-preview": {"preview extend"}, "remove-preview": {"preview rm"},
 		"share-preview": {"preview share"}, "revoke-preview-links": {"preview share --revoke"}, "open-preview": {"ui"},
 
 		"approve": {"approve"}, "retry": {"retry"}, "rollback": {"rollback"}, "promote": {"canary promote"}, "expedite": {"stack expedite"}, "redeploy": {"restart --pull"}, "restart": {"restart"}, "scale": {"scale"},

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/gitswarm/gitswarm/internal/previewenv"
 	timespan "github.com/gitswarm/gitswarm/internal/util/duration"
 	"github.com/gitswarm/gitswarm/manager/api/access"
 	"github.com/gitswarm/gitswarm/manager/status"
@@ -42,6 +42,7 @@ type (
 func (s *Server) previewRoutes(to router) {
 	add(to, reading("list-previews", "/v1/previews", "List pull request previews"), s.listPreviews)
 	add(to, acting("apply-preview", "/v1/previews", "Deploy a preview of a pull request alongside production"), s.applyPreview)
+	add(to, reading("inspect-preview", "/v1/previews/{preview}", "Show a preview with its password"), s.inspectPreview)
 	add(to, acting("extend-preview", "/v1/previews/{preview}/extend", "Extend the TTL of a preview"), s.extendPreview)
 	add(to, huma.Operation{
 		OperationID: "remove-preview", Method: http.MethodDelete, Path: "/v1/previews/{preview}",
@@ -51,7 +52,19 @@ func (s *Server) previewRoutes(to router) {
 }
 
 func (s *Server) listPreviews(ctx context.Context, _ *none) (*body[[]Preview], error) {
-	return answer(previewsOf(s.snapshot(ctx).Snapshot))
+	return answer(s.visiblePreviews(ctx))
+}
+
+func (s *Server) inspectPreview(ctx context.Context, in *previewParams) (*body[Preview], error) {
+	source, err := s.previewSource(ctx, in.Source)
+	if err != nil {
+		return nil, err
+	}
+	login, err := s.previews().PreviewLogin(ctx, source, in.Name)
+	if err != nil {
+		return nil, err
+	}
+	return s.previewWith(ctx, in.Name, login)
 }
 
 func (s *Server) applyPreview(ctx context.Context, in *struct{ Body PreviewRequest }) (*body[Preview], error) {
@@ -71,13 +84,18 @@ func (s *Server) applyPreview(ctx context.Context, in *struct{ Body PreviewReque
 	if err != nil {
 		return nil, err
 	}
-	for _, preview := range previewsOf(s.snapshot(ctx).Snapshot) {
+	return s.previewWith(ctx, order.Name, login)
+}
+
+// previewWith returns the preview that has the stacks of a login, including its credentials.
+func (s *Server) previewWith(ctx context.Context, name string, login PreviewLogin) (*body[Preview], error) {
+	for _, preview := range s.visiblePreviews(ctx) {
 		if slices.Contains(preview.Stacks, string(login.Stacks[0])) {
 			preview.User, preview.Password, preview.Warnings = login.User, login.Password, login.Warnings
 			return answer(preview)
 		}
 	}
-	return nil, Conflict("preview "+order.Name+" was removed during the request", "apply it again")
+	return nil, Conflict("preview "+name+" was removed during the request", "apply it again")
 }
 
 func (s *Server) removePreview(ctx context.Context, in *previewParams) (*body[Done], error) {
@@ -133,29 +151,38 @@ func parseTTL(text string) (time.Duration, error) {
 	return ttl, nil
 }
 
-// previewsOf groups preview stacks into previews, sorted by source and name.
-func previewsOf(snap Snapshot) []Preview {
-	found := map[[2]string]*Preview{}
-	for _, stack := range status.New(snap).Previews {
-		info := stack.Preview
-		p := found[[2]string{info.Source, info.Name}]
-		if p == nil {
-			p = &Preview{Name: info.Name, Source: info.Source, Environment: stack.Environment, URLs: []string{}, Runtime: status.RuntimeHealthy}
-			found[[2]string{info.Source, info.Name}] = p
-		}
-		p.Ref, p.Revision, p.By, p.Until = info.Ref, cmp.Or(stack.Accepted, p.Revision), info.By, info.Until
-		p.URLs, p.Stacks = append(p.URLs, info.URLs...), append(p.Stacks, stack.Name)
-		if stack.Runtime != status.RuntimeHealthy && (stack.Runtime != status.RuntimeIdle || p.Runtime == status.RuntimeHealthy) {
-			p.Runtime = stack.Runtime
-		}
-		p.Idle = cmp.Or(p.Idle, info.Idle)
-		if stack.Why != "" {
-			p.Why = strings.TrimPrefix(p.Why+"; "+stack.Why, "; ")
-		}
-	}
+// visiblePreviews returns the previews that the caller may see, sorted by source and name.
+func (s *Server) visiblePreviews(ctx context.Context) []Preview {
+	snap := s.snapshot(ctx).Snapshot
+	return previewsOf(snap, previewenv.Join(snap.Stacks, records(s.View()).PreviewRecord))
+}
+
+func previewsOf(snap Snapshot, all []previewenv.Preview) []Preview {
 	list := []Preview{}
-	for _, key := range slices.SortedFunc(maps.Keys(found), func(a, b [2]string) int { return slices.Compare(a[:], b[:]) }) {
-		list = append(list, *found[key])
+	for _, preview := range all {
+		state := preview.State()
+		p := Preview{
+			Name: preview.Name, Source: string(preview.Source), Environment: snap.EnvironmentOf(preview.Source), Ref: preview.Ref,
+			Revision: string(preview.Request.Revision), Serving: string(state.Serving), State: state.Phase, Change: preview.Change.String(),
+			By: preview.By, Until: preview.Until, Runtime: status.RuntimeHealthy, Images: preview.Request.Images(),
+		}
+		p.URLs = append([]string{}, preview.URLs(func(digest swarm.Digest) *swarm.Stack {
+			stack, _ := snap.ContentOf(swarm.Rendered{Content: digest})
+			return stack
+		})...)
+		var reasons []string
+		for _, record := range preview.Stacks {
+			stack := snap.StackOf(record)
+			p.Stacks, p.Idle = append(p.Stacks, stack.Name), cmp.Or(p.Idle, stack.Preview.Idle)
+			if stack.Runtime != status.RuntimeHealthy && (stack.Runtime != status.RuntimeIdle || p.Runtime == status.RuntimeHealthy) {
+				p.Runtime = stack.Runtime
+			}
+			if why := cmp.Or(stack.Why, previewenv.StateOf(record).Why); why != "" {
+				reasons = append(reasons, why)
+			}
+		}
+		p.Why = status.HostNames(snap.Nodes).Replace(strings.Join(reasons, "; "))
+		list = append(list, p)
 	}
 	return list
 }

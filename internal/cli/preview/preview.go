@@ -3,11 +3,15 @@
 package preview
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,6 +19,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/previewenv"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -31,7 +36,7 @@ func Command(a *cli.App) *cobra.Command {
 			"You set the limits and permissions for previews under `previews:` in the repository's gitswarm.yaml.",
 		Example: "  gitswarm preview apply --name pr-42 --ref refs/pull/42/head --wait\n  gitswarm preview ls\n  gitswarm preview rm pr-42",
 	}
-	cmd.AddCommand(applyCommand(a), listCommand(a), shareCommand(a), extendCommand(a), removeCommand(a))
+	cmd.AddCommand(applyCommand(a), listCommand(a), inspectCommand(a), shareCommand(a), extendCommand(a), removeCommand(a))
 	return cmd
 }
 
@@ -43,10 +48,11 @@ func applyCommand(a *cli.App) *cobra.Command {
 		Use: "apply --name NAME --ref REF", Short: "Create or update a preview environment", Args: cobra.NoArgs,
 		Long: "Create a preview environment, or update it in place while keeping its URLs and password. The Compose\n" +
 			"files are read from REF, which is a branch, a tag, the full name of another ref, or a commit hash.\n" +
-			"Without --stack, the preview contains the stacks that REF changes.\n\n" +
+			"Without --stack, the preview contains the stacks that REF changes or that --image concerns, and the\n" +
+			"stacks that they depend on. A request for the same commit keeps the earlier images and variables.\n\n" +
 			"The command prints the preview's URLs to standard output and its login credentials to standard error.\n\n" +
-			"If a stack is rejected, nothing is changed and the exit code is 4. If REF changes no stack, no preview\n" +
-			"is created and the exit code is 0.",
+			"If a stack is rejected, nothing is changed and the exit code is 4. If REF changes no stack, there is\n" +
+			"no preview afterwards and the exit code is 0.",
 		Example: "  gitswarm preview apply --name pr-42 --ref 3f2c91ab04d7c1d4be5c8f1e0b7a9d2f6e4c3b21 --ttl 3d --wait\n" +
 			"  gitswarm preview apply --name pr-42 --ref my/branch --stack shop --image web=ghcr.io/team/web:pr-42 --var COLOUR=blue",
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -66,7 +72,7 @@ func applyCommand(a *cli.App) *cobra.Command {
 	cmd.Flags().StringVar(&request.Name, "name", "", "name of the preview, such as pr-42")
 	cmd.Flags().StringVar(&request.Ref, "ref", "", "branch, tag, other ref or commit to deploy")
 	cmd.Flags().StringArrayVar(&request.Stacks, "stack", nil, "stack to deploy; can be repeated (default: the stacks that the ref changes)")
-	cmd.Flags().StringArrayVar(&images, "image", nil, "override a service's image, as SERVICE=IMAGE")
+	cmd.Flags().StringArrayVar(&images, "image", nil, "override a service's image, as SERVICE=IMAGE or STACK/SERVICE=IMAGE")
 	cmd.Flags().StringArrayVar(&variables, "var", nil, "set a variable for the Compose files, as NAME=VALUE")
 	cmd.Flags().StringVar(&request.TTL, "ttl", "", "`duration` until the preview expires, such as 3d or 12h (default: the repository's maximum)")
 	sourceFlag(cmd, &request.Source)
@@ -113,15 +119,7 @@ func apply(ctx context.Context, a *cli.App, request control.PreviewRequest, wait
 		for _, url := range preview.URLs {
 			fmt.Fprintln(a.Stdout, url)
 		}
-		if len(preview.URLs) == 0 {
-			fmt.Fprintln(a.Stderr, "no service in the preview has a domain, so it is not reachable from outside; add x-gitswarm: {http: NAME} to a service")
-		} else if preview.Password != "" {
-			fmt.Fprintf(a.Stderr, "log in as %s with password %s\n", preview.User, preview.Password)
-			if len(preview.URLs) > 1 {
-				fmt.Fprintln(a.Stderr, "browsers keep a login per domain, so log in once at each URL that a page calls")
-			}
-		}
-		fmt.Fprintf(a.Stderr, "the preview expires at %s; to see its logs, run `gitswarm logs %s`\n", preview.Until.Format(time.RFC3339), preview.Stacks[0])
+		printLogin(a.Stderr, preview)
 	})
 	if err != nil || !wait.Wait {
 		return err
@@ -135,20 +133,83 @@ func apply(ctx context.Context, a *cli.App, request control.PreviewRequest, wait
 	return cli.AwaitGoal(ctx, &stderrApp, goal, wait.Timeout)
 }
 
+// printLogin tells how to reach a preview, apart from its URLs.
+func printLogin(to io.Writer, preview control.Preview) {
+	if len(preview.URLs) == 0 {
+		fmt.Fprintln(to, "no service in the preview has a domain, so it is not reachable from outside; add x-gitswarm: {http: NAME} to a service")
+	} else if preview.Password != "" {
+		fmt.Fprintf(to, "log in as %s with password %s\n", preview.User, preview.Password)
+	}
+	fmt.Fprintf(to, "the preview expires at %s; to see its logs, run `gitswarm logs %s`\n", preview.Until.Format(time.RFC3339), preview.Stacks[0])
+}
+
+// state returns the result of the requested commit. An older manager reports only the containers' health.
+func state(p control.Preview) string { return cmp.Or(string(p.State), string(p.Runtime)) }
+
+// printProblem explains why a preview does not serve the requested commit. It prints nothing if it does.
+func printProblem(to io.Writer, p control.Preview) {
+	requested, serving := swarm.Revision(p.Revision), swarm.Revision(p.Serving)
+	if p.State == previewenv.Failed {
+		fmt.Fprintf(to, "%s: %s failed: %s\n", p.Name, requested.Short(), p.Why)
+	}
+	if serving != "" && serving.Commit() != requested.Commit() {
+		fmt.Fprintf(to, "%s still serves %s\n", p.Name, serving.Short())
+	}
+}
+
 func listCommand(a *cli.App) *cobra.Command {
 	return a.ListFlags(&cobra.Command{
 		Use: "ls", Short: "List previews", Example: "  gitswarm preview ls", Args: cobra.NoArgs,
+		Long: "List previews. STATE is the result of the commit in REVISION: building, starting, running, idle, stopped\n" +
+			"or failed. A line below the table tells if a preview has failed, or still serves an earlier commit.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			previews := []control.Preview{}
 			return a.List(cmd, "/v1/previews", &previews, func(bool) {
-				list := a.Table("NAME", "RUNTIME", "REVISION", "EXPIRES IN", "STACKS", "ADDRESSES")
+				list := a.Table("NAME", "STATE", "REVISION", "EXPIRES IN", "STACKS", "ADDRESSES")
 				for _, p := range previews {
-					list.Add(p.Name, string(p.Runtime), swarm.Revision(p.Revision).Short(), cli.TimeLeft(time.Until(p.Until)), strings.Join(p.Stacks, " "), strings.Join(p.URLs, " "))
+					list.Add(p.Name, state(p), swarm.Revision(p.Revision).Short(), cli.TimeLeft(time.Until(p.Until)), strings.Join(p.Stacks, " "), strings.Join(p.URLs, " "))
 				}
 				list.Write(a.Stdout)
+				for _, p := range previews {
+					printProblem(a.Stdout, p)
+				}
 			})
 		},
 	})
+}
+
+func inspectCommand(a *cli.App) *cobra.Command {
+	var source string
+	cmd := &cobra.Command{
+		Use: "inspect NAME", Short: "Show a preview's state, URLs and password", Example: "  gitswarm preview inspect pr-42", Args: cobra.ExactArgs(1),
+		Long: "Show a preview's state, URLs and password. The command changes nothing, and does not start an idle preview.",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var p control.Preview
+			if err := a.Get(cmd.Context(), "/v1/previews/"+url.PathEscape(args[0]), sourceQuery(source), &p); err != nil {
+				return err
+			}
+			return a.Show(p, func(bool) {
+				fmt.Fprintf(a.Stdout, "%s at %s: %s\n", p.Name, swarm.Revision(p.Revision).Short(), state(p))
+				printProblem(a.Stdout, p)
+				for _, service := range slices.Sorted(maps.Keys(p.Images)) {
+					fmt.Fprintf(a.Stdout, "%s has the image %s\n", service, p.Images[service])
+				}
+				for _, url := range p.URLs {
+					fmt.Fprintln(a.Stdout, url)
+				}
+				printLogin(a.Stdout, p)
+			})
+		},
+	}
+	sourceFlag(cmd, &source)
+	return a.ListFlags(cmd)
+}
+
+func sourceQuery(source string) url.Values {
+	if source == "" {
+		return nil
+	}
+	return url.Values{"source": {source}}
 }
 
 func removeCommand(a *cli.App) *cobra.Command {

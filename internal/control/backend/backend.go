@@ -20,7 +20,7 @@ import (
 type View interface {
 	changelog.Reader
 	changelog.Archive
-	PreviewEnvironments() []previewenv.Preview
+	PreviewRecord(source swarm.SourceID, name string) (previewenv.Record, bool)
 	Build(id string) (swarm.Build, bool)
 	Builds() []swarm.Build // newest first
 	ClusterImages() []swarm.ClusterImage
@@ -144,6 +144,7 @@ type Backups interface {
 
 // Previews starts previews that were scaled to zero, and admits their visitors.
 type Previews interface {
+	PreviewLogin(ctx context.Context, source swarm.SourceID, name string) (control.PreviewLogin, error)
 	WakePreview(ctx context.Context, stack swarm.StackName, by string) (wasIdle bool, err error)
 	SharePreview(ctx context.Context, source swarm.SourceID, name string, ttl time.Duration) (control.PreviewLinks, error)
 	RevokeLinks(ctx context.Context, source swarm.SourceID, name, by string) error

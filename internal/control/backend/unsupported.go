@@ -163,6 +163,9 @@ func (Unsupported) PurgeAside(context.Context, control.AsideRequest) (int, error
 	return 0, ErrUnsupported
 }
 
+func (Unsupported) PreviewLogin(context.Context, swarm.SourceID, string) (control.PreviewLogin, error) {
+	return control.PreviewLogin{}, ErrUnsupported
+}
 func (Unsupported) WakePreview(context.Context, swarm.StackName, string) (bool, error) {
 	return false, nil
 }
@@ -198,7 +201,9 @@ func (EmptyView) BackupTargets() []swarm.BackupTarget { return nil }
 func (EmptyView) StateBackups() []swarm.StateBackup   { return nil }
 func (EmptyView) VolumeNames() []swarm.VolumeName     { return nil }
 
-func (EmptyView) PreviewEnvironments() []previewenv.Preview { return nil }
+func (EmptyView) PreviewRecord(swarm.SourceID, string) (previewenv.Record, bool) {
+	return previewenv.Record{}, false
+}
 
 func (EmptyView) RecentChanges() iter.Seq[*changelog.Change] {
 	return func(func(*changelog.Change) bool) {}

@@ -63,7 +63,7 @@ func RequirementsFor(operation string) (Requirements, bool) {
 	case "list-recipients": // the first call generates a key, so it must run on the leader
 		return Requirements{Role: swarm.UserViewer}, true
 
-	case "plan", "plan-tree", "sync-source", "apply-preview", "extend-preview", "remove-preview", "push-image", "upload-image-blob":
+	case "plan", "plan-tree", "sync-source", "apply-preview", "inspect-preview", "extend-preview", "remove-preview", "push-image", "upload-image-blob":
 		return Requirements{Role: swarm.UserCI, Bound: true}, true
 
 	case "approve", "retry", "rollback", "promote", "expedite", "redeploy", "restart", "scale", "suspend", "resume", "exec", "run", "start-run":

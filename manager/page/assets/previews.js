@@ -13,11 +13,13 @@ export function Previews() {
     ${problem && html`<${ErrorMessage} problem=${problem} />`}
     ${previews?.length === 0 && html`<p class="empty">No previews. Run <code>gitswarm preview apply</code> to deploy a pull request's stacks alongside production.</p>`}
     ${previews?.length > 0 && html`<table class="previews listed">
-      <thead><tr><th>Name</th><th>Runtime</th><th>Revision</th><th>Expires in</th><th>Stacks</th><th>URLs</th><th>Actions</th></tr></thead>
+      <thead><tr><th>Name</th><th>State</th><th>Revision</th><th>Expires in</th><th>Stacks</th><th>URLs</th><th>Actions</th></tr></thead>
       <tbody>${previews.map((preview) => html`<tr key=${preview.source + preview.name}>
         <th scope="row">${preview.name}</th>
-        <td><${StatusBadge} word=${preview.runtime} /></td>
-        <td><${Commit} stack=${{ preview }} revision=${preview.revision} /><br /><${PullRequest} stack=${{ preview }} /></td>
+        <td><${StatusBadge} word=${preview.state === "running" ? "healthy" : preview.state} label=${preview.state} />${preview.state === "failed" && html`<br />${preview.why}`}</td>
+        <td><${Commit} stack=${{ preview }} revision=${preview.revision} /><br />
+          ${preview.serving && preview.serving !== preview.revision && html`serves <${Commit} stack=${{ preview }} revision=${preview.serving} /><br />`}
+          <${PullRequest} stack=${{ preview }} /></td>
         <td data-label="left">${formatDuration(Date.parse(preview.until) - now())}</td>
         <td>${preview.stacks.map((name) => html`<a href="#/stacks/${encodeURIComponent(name)}">${name}</a> `)}</td>
         <td>${preview.urls.map((url) => html`<${ExternalLink} url=${url} /> `)}</td>
