@@ -202,6 +202,7 @@ func (a *Agent) networkConfig(workers []*worker) (network.Config, uint64) {
 		}
 		w.mu.Unlock()
 	}
+	keepPreviewRequestsLocal(config, held.Assignment)
 	reached := make(map[swarm.NodeID]bool, len(config.Nodes)+1)
 	for _, node := range config.Nodes {
 		reached[node.ID] = true

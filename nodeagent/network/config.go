@@ -36,6 +36,9 @@ type Endpoint struct {
 
 	Replica    bool // of Service, unlike a one-off command or a cron job's run; see resolvesToSelf
 	TakesPorts bool // Docker may have Ports: they are taken from there
+
+	LocalDomains []string   // resolve to LocalAddress for this container, whatever public DNS says
+	LocalAddress netip.Addr // IPv4
 }
 
 // Reached is what a Set has reached.

@@ -331,7 +331,7 @@ func (n *Network) proxyTable(cfg Config, ports map[string]string) *proxy.Table {
 			e := s.endpoint
 			t.Containers = append(t.Containers, proxy.Container{
 				Space: s.name, Path: n.kernel.path(s.name), Service: e.Service, Addresses: e.Addresses, Servers: e.DNS.Servers,
-				Self: cfg.resolvesToSelf(e),
+				Self: cfg.resolvesToSelf(e), LocalDomains: e.LocalDomains, LocalAddress: e.LocalAddress,
 			})
 		}
 	}

@@ -20,7 +20,8 @@ import (
 // (RFC 2308 section 5).
 func (z *Zone) answer(q dns.Question, reply *dns.Msg) bool {
 	name := strings.ToLower(strings.TrimSuffix(q.Name, "."))
-	reply.Authoritative = z.answerAddress(name, q, reply) || z.answerPort(name, q, reply) || z.answerName(name, q, reply)
+	reply.Authoritative = z.answerAddress(name, q, reply) || z.answerPort(name, q, reply) || z.answerName(name, q, reply) ||
+		z.answerLocalDomain(name, q, reply)
 	return reply.Authoritative
 }
 

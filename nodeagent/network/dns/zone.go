@@ -31,6 +31,7 @@ type Zone struct {
 	closed   bool                           // no name is asked of others
 	servers  []string                       // who is asked instead of the node's resolvers
 	self     meaning                        // see WithSelf; without an answer in a shared zone
+	local    localDomains
 }
 
 // WithSelf returns the zone for one container in which the name and the aliases of its

@@ -115,6 +115,9 @@ func (s *Server) updateResolvers(sockets map[string]*os.File) error {
 		if p.Self {
 			zone = zone.WithSelf(c)
 		}
+		if len(p.LocalDomains) > 0 {
+			zone = zone.WithLocalDomains(p.LocalDomains, p.LocalAddress)
+		}
 		l := s.resolvers[p.Space]
 		if l != nil {
 			l.SetZone(zone)

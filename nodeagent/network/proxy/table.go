@@ -3,6 +3,7 @@ package proxy
 import (
 	"bytes"
 	"fmt"
+	"net/netip"
 
 	"github.com/gitswarm/gitswarm/internal/util/codec"
 	"github.com/gitswarm/gitswarm/nodeagent/network/dns"
@@ -36,6 +37,9 @@ type Container struct {
 	Servers   []string        `cbor:"5,keyasint,omitempty"` // the container's custom DNS servers
 
 	Self bool `cbor:"180,keyasint,omitempty"` // the names of its service resolve to its own address
+
+	LocalDomains []string   `cbor:"510,keyasint,omitempty"` // resolve to LocalAddress
+	LocalAddress netip.Addr `cbor:"511,keyasint,omitzero"`
 }
 
 // dnsContainer converts p to a dns.Container.
