@@ -77,6 +77,11 @@ func (s *clusterState) liveBlobs(ctx context.Context, view *store.View) (map[swa
 	}
 	markBuildBlobs(live, view.Builds())
 	markVariables(live, view)
+	for _, preview := range view.PreviewEnvironments() {
+		for _, member := range preview.Request.Members {
+			live[member.Variables] = true
+		}
+	}
 	for _, segment := range view.Segments() {
 		live[segment.Blob] = true
 	}

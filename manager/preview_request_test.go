@@ -121,6 +121,10 @@ func TestPreviewKeepsTheImagesAndVariablesOfOtherRequests(t *testing.T) {
 	s.deploy(fileSet{"src/a.c": "1"}, control.PreviewOrder{Images: fileSet{"shop/web": image("2")}, Variables: fileSet{"TAG": "a"}}, "shop")
 	s.deploy(nil, control.PreviewOrder{}, "shop")
 	check("pr-1-shop", "2", "a")
+	view := s.config.Store.View()
+	if live, err := s.manager.liveBlobs(t.Context(), view); err != nil || !live[view.PreviewEnvironments()[0].Request.Members[0].Variables] {
+		t.Errorf("the stored variables would be swept and left out of backups (error: %v)", err)
+	}
 
 	blog := control.PreviewOrder{Stacks: []swarm.StackName{"blog"}, Images: fileSet{"web": image("3")}, Variables: fileSet{"TAG": "b"}}
 	s.deploy(fileSet{"src/a.c": "2"}, blog, "blog", "shop")
