@@ -189,6 +189,6 @@ func (b *builder) checkNetwork(c *networkCopy, self networkUser) {
 	}
 	if len(missing) > 0 {
 		b.warn(service, "networks", fmt.Sprintf("cannot reach %s, because the preview has its own copy of network %s; "+
-			"list every stack that the preview needs with --stack", prose.CommaList(missing, maxListedStacks), c.original.Flat()))
+			"if the preview needs a stack, list it under after: in gitswarm.yaml, or with --stack", prose.CommaList(missing, maxListedStacks), c.original.Flat()))
 	}
 }

@@ -119,7 +119,7 @@ func rewriteHeaders(step swarm.HeadersStep, hosts swarm.PreviewHosts) *swarm.Hea
 func (b *builder) warnProductionURLs(service swarm.Service, hosts swarm.PreviewHosts) {
 	for name, value := range service.Task.Env {
 		if value = urlUser.ReplaceAllString(value, "//"); rewriteURLs(value, hosts) != value {
-			b.warn(service.Name, "environment", name+" contains a URL that leads to production, not to the preview"+overrideHint)
+			b.warn(service.Name, "environment", name+" contains a URL that leads to production, not to the preview"+overrideHint+", with ${GITSWARM_PREVIEW_URL}")
 		}
 	}
 }
