@@ -39,3 +39,7 @@ func (c *fakeManager) EndPreview(_ context.Context, _ swarm.SourceID, name, by s
 func (c *fakeManager) ExtendPreview(_ context.Context, _ swarm.SourceID, _ string, ttl time.Duration, _ string) (time.Time, error) {
 	return time.Date(2026, 5, 1, 0, 0, 0, 0, time.UTC).Add(ttl), nil
 }
+
+func (c *fakeManager) PreviewLogin(_ context.Context, _ swarm.SourceID, name string) (api.PreviewLogin, error) {
+	return api.PreviewLogin{Stacks: []swarm.StackName{swarm.StackName(name + "-shop")}, User: "preview", Password: "secret"}, nil
+}
