@@ -345,6 +345,19 @@ func TestClosingRemovesThePreviewEvenIfTheForgeRejectsWrites(t *testing.T) {
 	})
 }
 
+func TestPullRequestThatClosesBetweenLeadersLosesItsPreview(t *testing.T) {
+	run(t, func(t *testing.T, h *harness) {
+		h.hook("Preview apply", func(ctx context.Context) error { // the leader stops before it can record the start
+			h.acceptPreview("shop", swarm.Preview{Name: "pr-7", Source: "infra", Ref: "a1"})
+			return hang(ctx)
+		})
+		h.startReview(withPreviews)()
+		h.forge.Open(forgetest.Pull{Number: 7, Base: "main", Closed: true})
+		h.review()
+		h.wantCalls("Preview end", "Preview end infra pr-7")
+	})
+}
+
 func TestCommentFollowsThePreviewWhilePlanningFails(t *testing.T) {
 	run(t, func(t *testing.T, h *harness) {
 		h.startReview(withPreviews)

@@ -279,7 +279,7 @@ func TestLosingLeadershipIsNotAFailure(t *testing.T) {
 	run(t, func(t *testing.T, h *harness) {
 		h.push(withStatus+withPreviews, "shop")
 		h.open(7, "a1")
-		index := h.Store.View().Index()
+		index := h.Store.View().Index() + 1 // the pull request is recorded before its preview starts
 		h.hook("Preview", hang)
 		h.review()()
 		h.hook("HTTP", hang)

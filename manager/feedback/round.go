@@ -116,7 +116,7 @@ func (r *round) runningPreviews(ctx context.Context) (all []reviews.Running, act
 			Name: preview.Name, Commit: preview.Request.Revision.Commit(), State: preview.State(), Until: preview.Until,
 			URLs: preview.URLs(content), Login: preview.Login != "",
 		})
-		if slices.ContainsFunc(preview.Stacks, func(s swarm.StackRecord) bool { return !s.IsIdle() }) {
+		if !slices.ContainsFunc(preview.Stacks, swarm.StackRecord.IsIdle) {
 			active++
 		}
 	}
@@ -159,6 +159,11 @@ func (r *round) perform(ctx context.Context, action reviews.Action) (review swar
 			_, err = r.Previews.EndPreview(ctx, r.source.ID, name, "")
 		}
 	case reviews.Start:
+		if !slices.Contains(r.source.Reviews, action.Before) { // or the next leader might not know whose preview it is
+			if err := r.propose(ctx, store.NoteForge{Set: []swarm.Review{action.Before}}); err != nil {
+				return review, err
+			}
+		}
 		state := r.pullState(action.For.Number)
 		review.Refused, err = r.startPreview(ctx, action.For)
 		state.previewTriedAt, state.triedWithActive, state.triedAtHead = time.Now(), r.active, r.repo.head
