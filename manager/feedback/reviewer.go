@@ -181,7 +181,7 @@ func (r *Reviewer) catchUp(ctx context.Context, id swarm.SourceID, repo *repoSta
 	for again := true; again && ctx.Err() == nil; again = r.hasNews(id) {
 		r.changed.Delete(id)
 		if _, announced := r.announced.LoadAndDelete(id); announced {
-			repo.lastList = time.Time{}
+			repo.lastList, repo.retryAt = time.Time{}, time.Time{} // the forge is up, so an earlier failure may be over
 		}
 		source, watched := r.Store.View().Source(id)
 		if watched && source.Suspended == "" && source.Status.Head != "" && r.Store.Speaks(store.ReviewsLevel) {

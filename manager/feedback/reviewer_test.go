@@ -324,6 +324,18 @@ func TestListFailureIsRecordedAndRetried(t *testing.T) {
 	})
 }
 
+func TestWebhookEndsTheBackoffAfterAFailedList(t *testing.T) {
+	run(t, func(t *testing.T, h *harness) {
+		h.push(withComments)
+		h.fail(listPulls, errInjected)
+		h.review()
+		h.fail(listPulls, nil)
+		h.open(7, "a1")
+		h.webhook()
+		h.wantComment(7, 0)
+	})
+}
+
 func TestCommentFollowsStateOfPreview(t *testing.T) {
 	run(t, func(t *testing.T, h *harness) {
 		h.push(withPreviews)
