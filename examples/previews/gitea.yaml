@@ -16,12 +16,13 @@ jobs:
       GITSWARM_CA_PIN: sha256:…
       GITSWARM_TOKEN: ${{ secrets.GITSWARM_TOKEN }} # Gitea does not issue OIDC ID tokens to jobs
       COMMIT: ${{ github.event.pull_request.head.sha }}
+      BASE: ${{ github.event.pull_request.base.ref }}
       PREVIEW: pr-${{ github.event.number }}
     steps:
       - if: github.event.action != 'closed'
         shell: sh
         run: |
-          gitswarm plan $COMMIT
+          gitswarm plan $COMMIT --against "$BASE"
           gitswarm preview apply --name $PREVIEW --ref $COMMIT --wait
       - if: github.event.action == 'closed'
         shell: sh

@@ -16,11 +16,12 @@ jobs:
       GITSWARM_HOST: https://m1.example.com:2380
       GITSWARM_CA_PIN: sha256:…
       COMMIT: ${{ github.event.pull_request.head.sha }}
+      BASE: ${{ github.event.pull_request.base.ref }}
       PREVIEW: pr-${{ github.event.number }}
     steps:
       - if: github.event.action != 'closed'
         run: |
-          gitswarm plan $COMMIT
+          gitswarm plan $COMMIT --against "$BASE"
           gitswarm preview apply --name $PREVIEW --ref $COMMIT --wait
       - if: github.event.action == 'closed'
         run: gitswarm preview rm $PREVIEW

@@ -18,8 +18,9 @@ preview:
     name: preview/$CI_MERGE_REQUEST_IID
     on_stop: remove-preview # GitLab runs it when the merge request is merged or closed
   script:
-    - gitswarm plan $CI_COMMIT_SHA
-    - gitswarm preview apply --name $PREVIEW --ref $CI_COMMIT_SHA --wait
+    - COMMIT=${CI_MERGE_REQUEST_SOURCE_BRANCH_SHA:-$CI_COMMIT_SHA} # the head, also in a merged results pipeline
+    - gitswarm plan $COMMIT --against "$CI_MERGE_REQUEST_TARGET_BRANCH_NAME"
+    - gitswarm preview apply --name $PREVIEW --ref $COMMIT --wait
 
 remove-preview:
   extends: .gitswarm

@@ -14,7 +14,7 @@ steps:
       GITSWARM_TOKEN: # Woodpecker does not issue OIDC ID tokens to jobs
         from_secret: gitswarm_token
     commands:
-      - gitswarm plan $CI_COMMIT_SHA
+      - gitswarm plan $CI_COMMIT_SHA --against "$CI_COMMIT_TARGET_BRANCH"
       - gitswarm preview apply --name pr-$CI_COMMIT_PULL_REQUEST --ref $CI_COMMIT_SHA --wait
   - name: remove
     when:
