@@ -264,6 +264,17 @@ func TestPreviewFromCIGetsItsStatusWithoutAWebhook(t *testing.T) {
 	})
 }
 
+func TestRemovedPreviewOfCIIsNotRestartedWithoutItsImages(t *testing.T) {
+	run(t, func(t *testing.T, h *harness) {
+		h.startReview(withPreviews)
+		h.open(7, "a2")
+		h.applyFromCI("a2")
+		h.removePreview()
+		h.wantCalls("Preview apply")
+		h.comment("was removed")
+	})
+}
+
 func TestDeclinedRequestFromCIEndsTheStatus(t *testing.T) {
 	run(t, func(t *testing.T, h *harness) {
 		stop := h.startReview(withComments)

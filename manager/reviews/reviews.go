@@ -228,6 +228,9 @@ func (s State) observe(p PullRequest, review swarm.Review, preview *Running) swa
 	if preview.Commit == p.Commit {
 		review.Refused, review.Declined = "", ""
 	}
+	if preview.Commit == p.Commit && s.isAutomatic(p) { // even if CI was faster, it is not started again once it is gone
+		review.Preview = p.Commit
+	}
 	review.Last = swarm.ReviewPreview{Commit: preview.Commit, Expires: preview.Until.Unix()}
 	review.Shared = review.Shared || preview.Link != ""
 	return review
