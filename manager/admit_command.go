@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -88,13 +89,25 @@ func (r *renderer) proposalOf(ctx context.Context, command store.Command, given 
 			continue
 		}
 		c.starts = startedBy(operate, old, c.stack)
-		c.changes, c.preview = changes, now.Preview != nil
+		if c.changes, c.preview = changes, now.Preview != nil; c.preview {
+			c.former = renamedFrom(command, now.Name)
+		}
 		c.approved = operate.Rollback == nil && isAdmitted(old, next)
 		if c.changes || len(c.starts) > 0 {
 			p.candidates = append(p.candidates, c)
 		}
 	}
 	return p, nil
+}
+
+// renamedFrom returns the stack that a command continues under the given name, or "".
+func renamedFrom(command store.Command, name swarm.StackName) swarm.StackName {
+	for _, accept := range cmp.Or(command.AcceptStacks, &store.AcceptStacks{}).Stacks {
+		if accept.Name == name && accept.Transfer != nil {
+			return accept.Transfer.From
+		}
+	}
+	return ""
 }
 
 // isLeaving reports whether a stack is being removed, or will be when its deployment window opens.
