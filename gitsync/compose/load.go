@@ -31,6 +31,8 @@ type Project struct {
 	Volumes     []string `cbor:"320,keyasint,omitempty"`
 	NameVolumes bool     `cbor:"321,keyasint,omitempty"`
 
+	Generated map[string]string `cbor:"530,keyasint,omitempty"` // values for the variables that the files declare as generated
+
 	Stored  map[string]StoredVariable `cbor:"255,keyasint,omitempty"` // override those of files, but not Variables
 	EnvLint EnvLint                   `cbor:"256,keyasint,omitempty"`
 

@@ -19,8 +19,7 @@ func (l *loading) blameDotEnv(variable string) {
 // mergeDotEnvProblems reports a missing .env file once, at the first place that needs it.
 func (l *loading) mergeDotEnvProblems() {
 	file, tree := inside(l.project.Dir, ".env"), l.project.WorkTree
-	if _, found := l.texts[file]; found || len(l.project.Stored)+len(l.project.EnvFiles)+len(l.dotEnvValues()) > 0 ||
-		tree != nil && tree.SkipDotEnv {
+	if _, found := l.texts[file]; found || l.hasUserVariables() || len(l.project.EnvFiles) > 0 || tree != nil && tree.SkipDotEnv {
 		return
 	}
 	var kept []swarm.Finding

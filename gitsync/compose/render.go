@@ -45,11 +45,7 @@ func (r rendered) refused() bool {
 // is empty and its own. An error means that the tree could not be read; all
 // else is a finding.
 func render(ctx context.Context, table *keys.Known, from source, project Project, scratch string) (result rendered, err error) {
-	l := &loading{
-		project: project, from: from, texts: map[string][]byte{}, seen: map[string]bool{},
-		classes: &classification{rules: table, places: map[string]place{}},
-		secrecy: secrecy{Extends: map[string]bool{}, referenced: map[string]bool{}},
-	}
+	l := newLoading(table, from, project)
 	defer func() {
 		if r := recover(); r != nil {
 			l.refuse(l.first(), "", "", "cannot be loaded: %v; please report this file", r)
@@ -64,10 +60,21 @@ func render(ctx context.Context, table *keys.Known, from source, project Project
 	return l.end(stack, err)
 }
 
+func newLoading(table *keys.Known, from source, project Project) *loading {
+	return &loading{
+		project: project, from: from, texts: map[string][]byte{}, seen: map[string]bool{},
+		classes: &classification{rules: table, places: map[string]place{}},
+		secrecy: secrecy{Extends: map[string]bool{}, referenced: map[string]bool{}},
+	}
+}
+
 // stack does the work; what is wrong with the project is in l.problems.
 func (l *loading) stack(ctx context.Context, scratch string) (rendered, error) {
 	l.project.Dir = strings.TrimPrefix(path.Clean("/"+l.project.Dir), "/")
 	if err := l.discover(); err != nil {
+		return rendered{}, err
+	}
+	if err := l.declareGenerated(); err != nil {
 		return rendered{}, err
 	}
 	env, err := l.environment(l.project)

@@ -62,7 +62,7 @@ func (l *Loaded) noteSecrecy(from *files.Confined, project Project, found secrec
 			l.Encrypted[use.Content] = true
 		}
 	}
-	l.secrecy, l.stored = found, project.Stored
+	l.secrecy, l.stored = found, project.withGenerated(found.Generated).Stored
 }
 
 // inherits reports whether a service may get what the Compose files say about another.

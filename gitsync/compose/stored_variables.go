@@ -11,6 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/gitswarm/gitswarm/internal/generate"
 	"github.com/gitswarm/gitswarm/internal/util/envfile"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -43,7 +44,8 @@ type secrecy struct {
 	Env     []secretEnv     `cbor:"2,keyasint,omitempty"`
 	Extends map[string]bool `cbor:"3,keyasint,omitempty"` // services that may inherit from any other
 
-	Readable swarm.VariableUse `cbor:"4,keyasint,omitempty"`
+	Readable  swarm.VariableUse      `cbor:"4,keyasint,omitempty"`
+	Generated []generate.Declaration `cbor:"5,keyasint,omitempty"`
 
 	lookedUp   []string        // variables that env files refer to
 	passesAll  bool            // a service has `env_file: .env`
@@ -137,13 +139,20 @@ func (l *loading) noteUses(use storedUse, variables map[string]string) (secret b
 			if use.public && !l.project.Stored[use.Name].Public {
 				l.secrecy.exposures = append(l.secrecy.exposures, swarm.Finding{
 					Rule: use.rule, Class: swarm.Refused, Service: use.Service, File: use.at.file, Line: use.at.line,
-					Text: fmt.Sprintf("this key would reveal the stored variable %s; pass secrets in environment, secrets or build.secrets, "+
-						"or if it is not secret, run `gitswarm var expose %s %[1]s`", use.Name, l.envTarget()),
+					Text: l.exposureText(use.Name),
 				})
 			}
 		}
 	}
 	return secret
+}
+
+func (l *loading) exposureText(name string) string {
+	const remedy = "pass secrets in environment, secrets or build.secrets"
+	if l.isGenerated(name) {
+		return fmt.Sprintf("this key would reveal the generated variable %s; %s", name, remedy)
+	}
+	return fmt.Sprintf("this key would reveal the stored variable %s; %s, or if it is not secret, run `gitswarm var expose %s %[1]s`", name, remedy, l.envTarget())
 }
 
 func containsAny(text string, values []string) bool {
@@ -205,7 +214,7 @@ func (l *loading) hideStored(result *rendered) {
 		result.Findings, l.problems = nil, l.secrecy.exposures
 		return
 	}
-	result.Secrecy = secrecy{Env: l.secrecy.Env, Extends: l.secrecy.Extends}
+	result.Secrecy = secrecy{Env: l.secrecy.Env, Extends: l.secrecy.Extends, Generated: l.neededGenerated(result.Stack)}
 	if len(result.Stack.Services) > 0 {
 		result.Secrecy.Readable = l.variableUse()
 	}

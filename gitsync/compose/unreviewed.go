@@ -20,10 +20,13 @@ const dependsOnStored = "this message is hidden because it depends on a stored v
 func (w *worker) loadGuarded(ctx context.Context, tree Tree, project Project) (Loaded, error) {
 	loaded, err := w.load(ctx, tree, project)
 	findings := findingsOf(loaded, err)
-	if !project.Unreviewed || len(findings) == 0 || len(project.Stored) == 0 {
+	if !project.Unreviewed || len(findings) == 0 || len(project.Stored)+len(project.Generated) == 0 {
 		return loaded, err
 	}
-	project.Stored = maps.Clone(project.Stored)
+	project.Stored, project.Generated = maps.Clone(project.Stored), maps.Clone(project.Generated)
+	for name, value := range project.Generated {
+		project.Generated[name] = strings.Map(otherCharacter, value)
+	}
 	for name, stored := range project.Stored {
 		if !stored.Public {
 			project.Stored[name] = StoredVariable{Value: strings.Map(otherCharacter, stored.Value)}

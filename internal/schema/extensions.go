@@ -59,6 +59,8 @@ func extension(key *keys.Known) node {
 		n["items"] = route()
 	case len(values) > 0:
 		n = choice(true, slices.Sorted(slices.Values(values))...)
+	case key.Below["*"] != nil:
+		n = node{"additionalProperties": extension(key.Below["*"])}
 	case len(key.Below) > 0:
 		properties := node{}
 		for name, child := range key.Below {
