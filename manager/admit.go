@@ -73,6 +73,7 @@ func checks() []check {
 		each((*renderer).resolve),
 		each((*renderer).checkPolicy),
 		(*renderer).resolveVolumes,
+		(*renderer).guardGenerated,
 		each((*renderer).storeContent),
 		each((*renderer).checkHolds),
 		(*renderer).setAsideUnchanged,

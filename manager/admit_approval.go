@@ -100,7 +100,9 @@ type member struct {
 // while the services identify what is built.
 func (c *candidate) member() member {
 	m := member{c.found.Name, c.head.Content, c.problem}
-	if c.head.Unbuilt {
+	if subject := c.approvalSubject(); subject != "" {
+		m.content = subject
+	} else if c.head.Unbuilt {
 		stack := *c.stack
 		stack.Builds = nil
 		if data, err := codec.Encode(&stack); err == nil {

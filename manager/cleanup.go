@@ -18,6 +18,7 @@ const cleanupInterval = time.Hour
 
 // cleanUp runs periodic garbage collection. It:
 //   - deletes orphaned volumes and keyspaces, and the old copies of moved volumes, after their retention period
+//   - deletes the generated variables of stacks whose data is gone
 //   - deletes the git objects of removed sources
 //   - rotates old keys
 //
@@ -33,6 +34,9 @@ func (l *leader) cleanUp(ctx context.Context) error {
 				return fmt.Errorf("drop expired keyspace: %w", err)
 			}
 		}
+	}
+	if err := l.expireGenerated(ctx); err != nil {
+		return err
 	}
 	if err := cluster.RotateOldKeys(ctx, l.store); err != nil {
 		return err

@@ -61,6 +61,7 @@ type candidate struct {
 	transfer *swarm.Transfer // what it takes over; nil if nothing
 
 	variables  variables.Set // the stored ones that it is rendered with
+	generation generation    // the generated ones
 	planned    bool          // it is rendered for a plan
 	unmerged   bool          // the plan's files are not those of the source's branch
 	fork       bool          // they are from a fork
@@ -321,13 +322,14 @@ func (c *candidate) acceptance(now time.Time) (store.AcceptStack, bool) {
 	}
 	if c.stack != nil {
 		accept.Transfer, accept.Retry = c.transfer, c.retriesVariables()
+		accept.Generated = c.generation.update
 		accept.KeepsBuildFailure = c.keepsBuildFailure && c.problem == nil
 	}
 	if c.stack != nil && !c.head.Unbuilt {
 		accept.Was = c.stack.Was
 	}
 	adopted := c.record.Source != c.origin.Source
-	return accept, adopted || c.regranted() || !sameAnswer(c.record, accept)
+	return accept, adopted || c.regranted() || accept.Generated != nil || !sameAnswer(c.record, accept)
 }
 
 // sameAnswer reports whether the record says already what accept would say.

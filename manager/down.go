@@ -55,6 +55,11 @@ func (m *Manager) Down(ctx context.Context, request control.DownRequest, by stri
 			return result, fmt.Errorf("delete the keys of %s: %w", name, err)
 		}
 	}
+	if request.Volumes && request.Purge && len(result.Kept) == 0 {
+		if err := m.purgeGenerated(ctx, name, by); err != nil {
+			return result, fmt.Errorf("delete the generated variables of %s: %w", name, err)
+		}
+	}
 	return result, m.replaceVariables(ctx, name, map[string]string{}, by)
 }
 

@@ -219,7 +219,7 @@ func (c *candidate) stays(regranted bool) bool {
 
 // reread is what is to be noted of an untouched stack; nil if nothing is.
 func (a *accepter) reread(ctx context.Context, c *candidate) (*store.StackInputs, error) {
-	if c.record.Problem != nil || c.problem != nil && c.problem.Kind == swarm.ProblemWaiting {
+	if c.record.Problem != nil || c.problem != nil && c.problem.Kind == swarm.ProblemWaiting || len(c.generation.added) > 0 {
 		return nil, nil // it is compared once it runs as git says
 	}
 	if c.problem == nil && c.needsOnlyLostImages() {

@@ -142,12 +142,12 @@ func (s *clusterState) requeueFailedBuilds(ctx context.Context, stack *swarm.Sta
 	return s.propose(ctx, store.Command{UpdateBuilds: &update})
 }
 
-func (m *Manager) awaitView(ctx context.Context, done func(*store.View) bool) error {
-	changes := m.store.Subscribe()
+func (s *clusterState) awaitView(ctx context.Context, done func(*store.View) bool) error {
+	changes := s.store.Subscribe()
 	defer changes.Close()
 	for {
 		_, changed := changes.Take()
-		if done(m.store.View()) {
+		if done(s.store.View()) {
 			return nil
 		}
 		select {
@@ -192,8 +192,10 @@ func (m *Manager) LocalCluster(ctx context.Context) (control.LocalCluster, error
 		}
 	}
 	backups := slices.DeleteFunc(view.Backups(), func(b swarm.Backup) bool { return !b.Good() || len(view.CopiesOf(b.Volume)) == 0 })
+	generated := slices.DeleteFunc(view.AllGenerated(), func(g store.Generated) bool { return !protectsData(view, g) })
 	for kind, n := range map[string]int{
-		"secrets": len(view.Secrets()), "encryption keys": len(view.AgeKeys()), "backup targets": len(view.BackupTargets()),
+		"generated variables": len(generated),
+		"secrets":             len(view.Secrets()), "encryption keys": len(view.AgeKeys()), "backup targets": len(view.BackupTargets()),
 		"key-value data": keys, "the names of renamed volumes": renamed, "volume backups": len(backups),
 	} {
 		if n > 0 {

@@ -330,7 +330,7 @@ func (p *planner) stack(ctx context.Context, c *candidate, declared []swarm.Allo
 			plan.Waits = append(plan.Waits, "would wait: "+wait)
 		}
 	}
-	plan.Plan.Steps = slices.Concat(c.buildSteps(p.view), c.transferSteps(p.view), plan.Plan.Steps)
+	plan.Plan.Steps = slices.Concat(c.buildSteps(p.view), c.transferSteps(p.view), c.generationSteps(), plan.Plan.Steps)
 	if stackView.Record.IsStopped() && len(plan.Plan.Steps) > 0 {
 		plan.Interrupted = nil
 		f := swarm.Finding{Rule: "services", Class: swarm.Warned, Text: "the stack is stopped: changes wait for `gitswarm start " + string(plan.Name) + "`"}

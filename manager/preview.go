@@ -43,14 +43,18 @@ func (r *renderer) Render(ctx context.Context, req pullrequests.Rendering) (stor
 		return store.AcceptStack{}, err
 	}
 	project.PreviewOverrides = req.Overrides
+	tree, projects := req.Tree(commitfiles.Of(req.From.Tree)), []compose.Project{project}
 	if c.problem == nil {
-		c.noteLoaded(r.loader.LoadAll(ctx, req.Tree(commitfiles.Of(req.From.Tree)), []compose.Project{project})[0])
+		c.noteLoaded(r.loader.LoadAll(ctx, tree, projects)[0])
 	}
 	if req.Inspect != nil {
-		if c.stack != nil {
+		if c.offerShared(req.Shared); c.stack != nil { // before any stack of the preview draws a value
 			req.Inspect(c.loaded)
 		}
 		return store.AcceptStack{}, nil
+	}
+	if err := r.completeGenerated(ctx, tree, []*candidate{c}, projects, req.Shared); err != nil {
+		return store.AcceptStack{}, err
 	}
 	if c.stack != nil {
 		verdict, err := r.rules.Judge(*c.stack, nil, c.place)

@@ -82,6 +82,9 @@ func (r *renderer) render(ctx context.Context, from compose.Tree, candidates []*
 			loadable[i].head.Uses = result.Loaded.VariableUse()
 		}
 	}
+	if err := r.completeGenerated(ctx, from, loadable, projects, sharedValues{}); err != nil {
+		return err
+	}
 	all := r.contentsWith(ctx, candidates)
 	for _, c := range candidates {
 		c.all = all

@@ -38,6 +38,11 @@ func (m *Manager) PurgeSource(ctx context.Context, id swarm.SourceID, dryRun boo
 	if err := m.removeStacksOf(ctx, id, by); err != nil {
 		return purge, fmt.Errorf("remove the stacks of source %s: %w", id, err)
 	}
+	for _, record := range stacksOf(view, id) {
+		if err := m.purgeGenerated(ctx, record.Name, by); err != nil {
+			return purge, err
+		}
+	}
 	for _, stored := range variablesOf(view, id) {
 		if _, err := m.ChangeVariables(ctx, stored.Stack, control.VariablesRequest{Replace: true, Preview: stored.Preview}, by); err != nil {
 			return purge, err

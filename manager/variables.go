@@ -1,13 +1,17 @@
 package manager
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/previewenv"
 	"github.com/gitswarm/gitswarm/internal/util/codec"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
@@ -22,6 +26,9 @@ import (
 func (m *Manager) ChangeVariables(ctx context.Context, name swarm.StackName, request control.VariablesRequest, by string) (control.VariablesResult, error) {
 	if !m.store.Speaks(swarm.VariablesLevel) {
 		return control.VariablesResult{}, failure.Conflict("a manager runs an older version that does not support stored variables", "gitswarm cluster upgrade")
+	}
+	if len(request.Generate) > 0 && !m.store.Speaks(previewenv.Level) {
+		return control.VariablesResult{}, failure.Conflict("a manager runs an older version that does not support generated variables", "gitswarm cluster upgrade")
 	}
 	summary, err := m.putVariables(ctx, name, request, by)
 	for errors.Is(err, store.ErrStale) {
@@ -52,9 +59,13 @@ func (m *Manager) putVariables(ctx context.Context, name swarm.StackName, reques
 	if err != nil {
 		return "", err
 	}
+	request, removed, err := m.changeGenerated(ctx, view, name, current, request, by)
+	if err != nil {
+		return "", err
+	}
 	next, err := m.nextVariables(ctx, record, current, request, by)
 	if err != nil || next.Summary == "" {
-		return "", err
+		return removed, err
 	}
 	if request.Revert && revisions.RolledBackVariables(record) { // a plain change would leave Healthy quarantined
 		if err := m.rollBackTo(ctx, record, record.Healthy, consent{}, by); err != nil {
@@ -64,7 +75,7 @@ func (m *Manager) putVariables(ctx context.Context, name swarm.StackName, reques
 			return next.Summary, nil
 		}
 	}
-	if len(next.Values) > 0 || exists && !request.Preview && !record.Removing { // history needs the author even of an empty set
+	if len(next.Values)+len(next.Generate) > 0 || exists && !request.Preview && !record.Removing { // history needs the author even of an empty set
 		data, err := codec.Encode(next)
 		if err != nil {
 			return "", err
@@ -76,7 +87,7 @@ func (m *Manager) putVariables(ctx context.Context, name swarm.StackName, reques
 	if put.Summary = next.Summary; request.Preview {
 		put.Summary += " for previews"
 	}
-	return put.Summary, m.propose(ctx, m.store.Recorded(store.Command{By: by, PutVariables: &put}))
+	return strings.TrimPrefix(removed+"; "+put.Summary, "; "), m.propose(ctx, m.store.Recorded(store.Command{By: by, PutVariables: &put}))
 }
 
 func (m *Manager) nextVariables(ctx context.Context, record swarm.StackRecord, current variables.Set, request control.VariablesRequest, by string) (variables.Set, error) {
@@ -96,7 +107,7 @@ func (m *Manager) nextVariables(ctx context.Context, record swarm.StackRecord, c
 			return next, failure.Invalid(err.Error(), "")
 		}
 		return next, nil
-	case request.Preview, request.Replace, len(request.Set)+len(request.Remove)+len(request.Expose) > 0:
+	case request.Preview, request.Replace, len(request.Set)+len(request.Remove)+len(request.Expose)+len(request.Generate) > 0:
 		return current, failure.Invalid("revert cannot be combined with other changes or used for previews", "")
 	case record.Healthy.Content == "":
 		return current, failure.Conflict("the stack has never been healthy, so there is nothing to revert to", "use gitswarm var set")
@@ -120,8 +131,8 @@ func (s *clusterState) variableSet(ctx context.Context, digest swarm.Digest) (se
 	return set, nil
 }
 
-// Variables lists the stored variables of the stacks that include selects, sorted by stack, previews
-// last, and name.
+// Variables lists the stored and generated variables of the stacks that include selects, sorted by stack,
+// previews last, and name.
 func (m *Manager) Variables(ctx context.Context, include func(swarm.StackName, swarm.SourceID) bool) ([]control.Variable, error) {
 	view, list := m.store.View(), []control.Variable{}
 	for _, stored := range view.AllVariables() {
@@ -138,6 +149,19 @@ func (m *Manager) Variables(ctx context.Context, include func(swarm.StackName, s
 		}
 		list = append(list, described...)
 	}
+	for _, stored := range view.AllGenerated() {
+		if !include(stored.Stack, stored.Source) {
+			continue
+		}
+		described, err := m.describeGenerated(ctx, view, stored)
+		if err != nil {
+			return nil, fmt.Errorf("list variables of %s: %w", stored.Stack, err)
+		}
+		list = append(list, described...)
+	}
+	slices.SortFunc(list, func(a, b control.Variable) int {
+		return cmp.Or(cmp.Compare(a.Stack, b.Stack), cmp.Compare(strconv.FormatBool(a.Preview), strconv.FormatBool(b.Preview)), cmp.Compare(a.Name, b.Name))
+	})
 	return list, nil
 }
 
@@ -190,6 +214,9 @@ func (m *Manager) OutdatedVariables(ctx context.Context, name swarm.StackName) (
 func markVariables(live map[swarm.Digest]bool, view *store.View) {
 	for _, stored := range view.AllVariables() {
 		live[stored.Content] = true
+	}
+	for _, generated := range view.AllGenerated() {
+		live[generated.Content] = true
 	}
 	for _, r := range view.Stacks() {
 		for _, revision := range []swarm.Rendered{r.Head, r.Accepted, r.Healthy, r.Rollout.From, r.Rollout.To} {

@@ -36,7 +36,11 @@ func (r *renderer) project(ctx context.Context, c *candidate) (project compose.P
 			return project, err
 		}
 	}
-	if c.variables, err = r.variableSet(ctx, c.head.Variables); err != nil || len(c.variables.Values) == 0 {
+	if c.variables, err = r.variableSet(ctx, c.head.Variables); err == nil {
+		err = r.readGenerated(ctx, c)
+	}
+	generated := c.generation.values.Texts()
+	if err != nil || len(c.variables.Values)+len(generated) == 0 {
 		return project, err
 	}
 	if c.fork {
@@ -44,7 +48,7 @@ func (r *renderer) project(ctx context.Context, c *candidate) (project compose.P
 		return project, nil
 	}
 	newest, err := r.content(ctx, c.record.Head.Content)
-	project.Stored, project.Unreviewed = map[string]compose.StoredVariable{}, c.unmerged
+	project.Stored, project.Generated, project.Unreviewed = map[string]compose.StoredVariable{}, generated, c.unmerged
 	for name, value := range c.variables.Values {
 		reviewed := !c.unmerged || exposes(c.accepted, name) || exposes(newest, name)
 		project.Stored[name] = compose.StoredVariable{Value: value.Text, Public: c.variables.Public(name, reviewed)}

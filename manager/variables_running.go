@@ -157,6 +157,9 @@ func (a *accepter) deployVariables(ctx context.Context, view *store.View, source
 	}
 	accept := &store.AcceptStacks{Stacks: revisions.Instead(record, next, record.Accepted)}
 	accept.Stacks[0].Retry = c.retriesVariables()
+	if len(c.generation.added) > 0 { // otherwise the declarations of the newest commit stand
+		accept.Stacks[0].Generated = c.generation.update
+	}
 	if absent { // no commit follows that would mark the variables as rendered, so this speaks for the source
 		accept.Source, accept.Status, accept.Stacks[0].Released = source.ID, source.Status, true
 		accept.Stacks[1].Head.Variables = next.Variables

@@ -57,9 +57,7 @@ func (m *Manager) newWorkTree(ctx context.Context, request control.UpRequest) (*
 	if len(tree.DataDirs) == 0 {
 		return tree, nil
 	}
-	err := m.awaitView(ctx, func(view *store.View) bool { // the node of a new cluster may not have reported yet
-		return slices.ContainsFunc(view.Nodes(), func(n swarm.Node) bool { return n.Description.Volumes != nil })
-	})
+	err := m.awaitView(ctx, hasVolumeReport)
 	view := m.store.View()
 	for _, volume := range volumesOnDisk(view, swarm.StackName(request.Stack)) {
 		if volume.Dropped.IsZero() {
@@ -67,6 +65,11 @@ func (m *Manager) newWorkTree(ctx context.Context, request control.UpRequest) (*
 		}
 	}
 	return tree, err
+}
+
+// hasVolumeReport reports whether any node has listed its volumes. That of a new cluster may not have yet.
+func hasVolumeReport(view *store.View) bool {
+	return slices.ContainsFunc(view.Nodes(), func(n swarm.Node) bool { return n.Description.Volumes != nil })
 }
 
 // adapt makes a candidate's project load from the working tree. The shell's variables are kept secret

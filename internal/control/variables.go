@@ -4,14 +4,17 @@ import "time"
 
 // VariablesRequest changes the stored variables of a stack atomically.
 type VariablesRequest struct {
-	Set     map[string]string `json:"set,omitempty" doc:"values by name; never returned"`
+	Set     map[string]string `json:"set,omitempty" doc:"values by name"`
 	Remove  []string          `json:"remove,omitempty"`
 	Expose  []string          `json:"expose,omitempty" doc:"variables that may be used in public keys, such as image and ports"`
 	Replace bool              `json:"replace,omitempty" doc:"remove the variables that are not in set"`
 	Revert  bool              `json:"revert,omitempty" doc:"return to the variables of the last healthy revision; excludes the other fields"`
 	Preview bool              `json:"preview,omitempty" doc:"change the variables of the stack's previews instead"`
 
-	DotEnv bool `json:"-"` // Set is the .env file of `gitswarm up`, or nil if there is none; it replaces the previous file's variables
+	Generate []string `json:"generate,omitempty" doc:"variables under x-gitswarm.generate that may get a new value although the stack has data"`
+
+	Keep   []string `json:"-"` // variables that Replace leaves in place
+	DotEnv bool     `json:"-"` // Set is the .env file of `gitswarm up`, or nil if there is none; it replaces the previous file's variables
 }
 
 // VariablesResult is the result of a VariablesRequest.
@@ -32,5 +35,12 @@ type Variable struct {
 	Unused   bool `json:"unused,omitempty" doc:"no service refers to it"`
 	Outdated bool `json:"outdated,omitempty" doc:"the running revision has an earlier value"`
 
+	Generated bool `json:"generated,omitempty" doc:"the cluster has generated the value"`
+
 	Public *string `json:"public,omitempty" doc:"only on request: the value, if the stack shows it anyway in a public key"`
+}
+
+// VariableValue is the value of a stored or generated variable.
+type VariableValue struct {
+	Value string `json:"value"`
 }

@@ -63,8 +63,9 @@ const (
 // a value or an invalid name, which may be a misplaced value.
 func (s Set) Apply(request control.VariablesRequest, by string, now time.Time) (Set, error) {
 	values := map[string]Value{}
-	if !request.Replace {
-		maps.Copy(values, s.Values)
+	maps.Copy(values, s.Values)
+	if request.Replace {
+		maps.DeleteFunc(values, func(name string, _ Value) bool { return !slices.Contains(request.Keep, name) })
 	}
 	origin := FromCommand
 	if request.DotEnv {
@@ -82,12 +83,16 @@ func (s Set) Apply(request control.VariablesRequest, by string, now time.Time) (
 		value.Origin = origin
 		values[name] = value
 	}
-	named := slices.Concat(request.Remove, request.Expose)
+	named := slices.Concat(request.Remove, request.Expose, request.Generate)
 	for _, name := range slices.AppendSeq(named, maps.Keys(request.Set)) {
 		if utf8.RuneCountInString(name) > maxNameLength || !validName.MatchString(name) {
 			return Set{}, errors.New("a variable has an invalid name; use up to 255 letters, digits and underscores")
 		}
-		if _, exists := values[name]; !exists {
+		_, exists := values[name]
+		switch withdrawn := slices.Contains(s.Generate, name) && !slices.Contains(request.Expose, name); {
+		case exists && slices.Contains(request.Generate, name):
+			return Set{}, fmt.Errorf("variable %s is set, so it would not be generated; remove it first with `gitswarm var rm`", name)
+		case !exists && !withdrawn && (!slices.Contains(request.Generate, name) || slices.Contains(request.Expose, name)):
 			return Set{}, fmt.Errorf("variable %s is not stored; run `gitswarm var ls` to list the variables", name)
 		}
 	}
@@ -99,7 +104,26 @@ func (s Set) Apply(request control.VariablesRequest, by string, now time.Time) (
 	for _, name := range request.Remove {
 		delete(values, name)
 	}
-	return s.With(values, by, now), checkLimits(values)
+	next := s.With(values, by, now)
+	next.allowGenerating(request)
+	return next, next.checkLimits()
+}
+
+// allowGenerating updates Generate and the summary. A permission ends when the variable is set or removed.
+func (s *Set) allowGenerating(request control.VariablesRequest) {
+	before := s.Generate
+	s.Generate = slices.DeleteFunc(slices.Clone(before), func(name string) bool {
+		_, set := s.Values[name]
+		return set || request.Replace || slices.Contains(request.Remove, name)
+	})
+	s.Generate = slices.Compact(slices.Sorted(slices.Values(append(s.Generate, request.Generate...))))
+	added := slices.DeleteFunc(slices.Clone(s.Generate), func(name string) bool { return slices.Contains(before, name) })
+	switch {
+	case len(added) > 0:
+		s.Summary = strings.TrimPrefix(s.Summary+"; allowed generating "+List(added), "; ")
+	case len(s.Generate) < len(before) && s.Summary == "":
+		s.Summary = "withdrew the permission to generate variables"
+	}
 }
 
 // Change is Apply for a stack whose containers have the deployed sets, which a rollback or a failure leaves
@@ -121,7 +145,7 @@ func (s Set) Change(request control.VariablesRequest, deployed []Set, by string,
 	})
 	next, err := s.Apply(request, by, now)
 	if err == nil && next.Summary == "" && len(undeployed) > 0 {
-		next.Summary, next.Repeated = "repeated the change of "+listNames(undeployed), true
+		next.Summary, next.Repeated = "repeated the change of "+List(undeployed), true
 	}
 	return next, err
 }
@@ -137,8 +161,8 @@ func (s Set) Differences(other Set) []string {
 	})
 }
 
-func checkLimits(values map[string]Value) error {
-	size := 0
+func (s Set) checkLimits() error {
+	values, size := s.Values, 0
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		text := values[name].Text
 		if len(text) > maxValueBytes || strings.ContainsRune(text, 0) {
@@ -146,7 +170,7 @@ func checkLimits(values map[string]Value) error {
 		}
 		size += len(name) + len(text)
 	}
-	if len(values) > maxVariables || size > envfile.MaxBytes {
+	if len(values)+len(s.Generate) > maxVariables || size > envfile.MaxBytes {
 		return fmt.Errorf("a stack can store at most %d variables and %d KiB; commit those that are not secret", maxVariables, envfile.MaxBytes>>10)
 	}
 	return nil
@@ -171,13 +195,14 @@ func (s Set) With(values map[string]Value, by string, now time.Time) Set {
 	var parts []string
 	for _, verb := range []string{"set", "exposed", "removed"} {
 		if names := changes[verb]; len(names) > 0 {
-			parts = append(parts, verb+" "+listNames(names))
+			parts = append(parts, verb+" "+List(names))
 		}
 	}
-	return Set{Values: values, Summary: strings.Join(parts, "; "), By: by, At: now}
+	return Set{Values: values, Summary: strings.Join(parts, "; "), By: by, At: now, Generate: s.Generate}
 }
 
-func listNames(names []string) string {
+// List names variables for a summary, as in "variables A, B". It sorts names.
+func List(names []string) string {
 	const limit = 5
 	slices.Sort(names)
 	if len(names) == 1 {
