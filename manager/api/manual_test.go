@@ -51,7 +51,7 @@ func commandsByOperation() map[string][]string {
 		"unlock-key": {"cluster unlock-key"}, "rotate-ca": {"cluster rotate-ca"}, "rotate-keys": {"cluster rotate-keys"}, "configure": {"cluster set"}, "upgrade": {"cluster upgrade"},
 		"set-registry": {"registry login", "registry set"}, "remove-registry": {"registry logout"},
 		"list-secrets": {"secret ls"}, "set-secret": {"secret set"}, "remove-secret": {"secret rm"}, "refresh-secrets": {"secret refresh"}, "list-recipients": {"secret recipient"}, "rotate-recipient": {"secret rotate-key"},
-		"list-variables": {"var ls"}, "change-variables": {"var import", "var set", "var rm", "var expose", "var revert"},
+		"list-variables": {"var ls"}, "get-variable": {"var get"}, "change-variables": {"var import", "var set", "var rm", "var expose", "var revert"},
 		"list-keyspaces": nil, "list-keys": {"kv ls"}, "get-key": {"kv get"}, "export-keys": {"kv export"}, "put-keys": {"kv set", "kv import"},
 		"remove-keys": {"kv rm"}, "list-kv-sessions": {"kv session ls"}, "end-kv-session": {"kv session rm"},
 		"backup":     {"cluster backup"},

@@ -60,6 +60,9 @@ func (Unsupported) SetStopped(context.Context, swarm.StackName, bool, string) er
 func (Unsupported) Variables(context.Context, func(swarm.StackName, swarm.SourceID) bool) ([]control.Variable, error) {
 	return []control.Variable{}, nil
 }
+func (Unsupported) Variable(context.Context, swarm.StackName, string, bool) (string, error) {
+	return "", ErrUnsupported
+}
 func (Unsupported) ExposedVariables(context.Context, swarm.StackName) (map[string]string, error) {
 	return nil, ErrUnsupported
 }

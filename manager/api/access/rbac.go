@@ -52,6 +52,8 @@ func RequirementsFor(operation string) (Requirements, bool) {
 
 	case "list-variables":
 		return Requirements{Role: swarm.UserViewer, Bound: true, Stale: true}, true
+	case "get-variable":
+		return Requirements{Role: swarm.UserAdmin}, true
 	case "change-variables":
 		return Requirements{Role: swarm.UserOperator, Bound: true}, true
 
