@@ -192,9 +192,12 @@ func (m *Manager) LocalCluster(ctx context.Context) (control.LocalCluster, error
 		}
 	}
 	backups := slices.DeleteFunc(view.Backups(), func(b swarm.Backup) bool { return !b.Good() || len(view.CopiesOf(b.Volume)) == 0 })
-	generated := slices.DeleteFunc(view.AllGenerated(), func(g store.Generated) bool { return !protectsData(view, g) })
+	generated, err := m.countNeededValues(ctx, view)
+	if err != nil {
+		return local, err
+	}
 	for kind, n := range map[string]int{
-		"generated variables": len(generated),
+		"generated variables": generated,
 		"secrets":             len(view.Secrets()), "encryption keys": len(view.AgeKeys()), "backup targets": len(view.BackupTargets()),
 		"key-value data": keys, "the names of renamed volumes": renamed, "volume backups": len(backups),
 	} {

@@ -117,6 +117,20 @@ func protectsData(view *store.View, stored store.Generated) bool {
 		slices.ContainsFunc(view.Backups(), func(b swarm.Backup) bool { return view.VolumeOwner(b.Volume) == stored.Stack })
 }
 
+// countNeededValues returns the number of generated values that existing data may depend on.
+func (s *clusterState) countNeededValues(ctx context.Context, view *store.View) (n int, _ error) {
+	for _, stored := range view.AllGenerated() {
+		generated, err := s.generatedSet(ctx, stored.Content)
+		if err != nil {
+			return 0, err
+		}
+		if protectsData(view, stored) {
+			n += len(generated.Texts())
+		}
+	}
+	return n, nil
+}
+
 // expireGenerated deletes the generated values of stacks that have been gone for swarm.VolumeKept, along
 // with their data and backups. The delay covers deleted volumes, which can be brought back for a while.
 func (s *clusterState) expireGenerated(ctx context.Context) error {
