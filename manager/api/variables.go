@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/control/backend"
 	"github.com/gitswarm/gitswarm/internal/util/envfile"
 	"github.com/gitswarm/gitswarm/internal/util/prose"
@@ -18,6 +19,7 @@ const maxNamedVariables = 10
 
 func (s *Server) variableRoutes(to router) {
 	add(to, reading("list-variables", "/v1/variables", "List stored variables, without their values"), s.listVariables)
+	add(to, reading("get-variable", "/v1/stacks/{stack}/variables/{name}", "Get the value of a stored or generated variable"), s.getVariable)
 	change := acting("change-variables", "/v1/stacks/{stack}/variables", "Set or remove stored variables")
 	change.MaxBodyBytes = maxSecretBody
 	add(to, change, withChange(s, s.changeVariables))
@@ -53,6 +55,27 @@ func addPublicValues(ctx context.Context, store backend.Stacks, list []Variable)
 		}
 	}
 	return nil
+}
+
+// getVariable returns no value unless the read has been audited.
+func (s *Server) getVariable(ctx context.Context, in *struct {
+	Stack   string `path:"stack" maxLength:"255" pattern:"^[a-z0-9][a-z0-9_-]*$" patternDescription:"a stack name"`
+	Name    string `path:"name" maxLength:"1020"`
+	Preview bool   `query:"preview" doc:"get the value that is stored for the stack's previews instead"`
+}) (*body[control.VariableValue], error) {
+	stack := swarm.StackName(in.Stack)
+	value, err := s.stacks().Variable(ctx, stack, in.Name, in.Preview)
+	if err != nil {
+		return nil, err
+	}
+	details := []string{"name=" + in.Name}
+	if in.Preview {
+		details = append(details, "preview=true")
+	}
+	if err := s.recordAudit(ctx, "get-variable", swarm.NewServiceID(stack, ""), details...); err != nil {
+		return nil, fmt.Errorf("record the read in the audit log: %w", err)
+	}
+	return answer(control.VariableValue{Value: value})
 }
 
 // changeVariables lists the stack in its response only if there is a stack to wait for.
@@ -91,6 +114,9 @@ func (s *Server) changeVariables(ctx context.Context, in *struct {
 		done.Text += "\n" + why + " → " + command
 	case record.Suspended != "" || source.Suspended != "":
 		done.Text += "\nthe stack is suspended; it gets the variables when it is resumed"
+	}
+	if len(in.Body.Generate) > 0 {
+		done.Text += "\nonly variables that the Compose file declares under x-gitswarm.generate get a value"
 	}
 	done.Warnings = s.unusedWarnings(ctx, swarm.StackName(in.Stack), in.Body)
 	for _, warning := range done.Warnings {

@@ -1,11 +1,16 @@
 // Package env implements `gitswarm var`, which manages the variables that the cluster stores for
-// stacks. No command prints a value.
+// stacks. Only `var get` prints a secret value.
 package env
 
 import (
+	"errors"
+	"fmt"
 	"net/url"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
+	"unicode"
 
 	"github.com/spf13/cobra"
 
@@ -20,10 +25,10 @@ func Command(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "var", Short: "Manage a stack's variables without committing a .env file",
 		Long: "Store a stack's variables encrypted in the cluster. They act like lines of the stack's .env file. A change\n" +
-			"is rolled out like a commit, and rolled back if it fails. Values cannot be read back.",
+			"is rolled out like a commit, and rolled back if it fails. Only an admin can read a secret value.",
 		Example: "  gitswarm var import shop .env\n  gitswarm var set shop LOG_LEVEL=debug --wait\n  gitswarm var ls shop",
 	}
-	cmd.AddCommand(importCommand(a), setCommand(a), listCommand(a), removeCommand(a), exposeCommand(a), revertCommand(a))
+	cmd.AddCommand(importCommand(a), setCommand(a), listCommand(a), getCommand(a), removeCommand(a), exposeCommand(a), revertCommand(a))
 	return cmd
 }
 
@@ -70,22 +75,59 @@ func importCommand(a *cli.App) *cobra.Command {
 
 func setCommand(a *cli.App) *cobra.Command {
 	var request control.VariablesRequest
-	return changeCommand(a, &cobra.Command{
+	var generate bool
+	cmd := &cobra.Command{
 		Use: "set STACK NAME[=VALUE]…", Short: "Set variables", Args: cobra.MinimumNArgs(2),
 		Long: "Set variables in one change. For a NAME without a value, the command prompts for the value or reads it from\n" +
 			"standard input, which keeps it out of your shell's history. One final newline is removed.",
 		Example: "  gitswarm var set shop LOG_LEVEL=debug WORKERS=4 --wait\n  openssl rand -hex 32 | gitswarm var set shop SESSION_KEY",
-	}, &request, func(args []string) (err error) {
-		request.Set, err = readAssignments(a, args)
+	}
+	cmd.Flags().BoolVar(&generate, "generate", false, "let variables under x-gitswarm.generate get a new value although the stack has data")
+	return changeCommand(a, cmd, &request, func(args []string) (err error) {
+		switch {
+		case !generate:
+			request.Set, err = readAssignments(a, args)
+		case slices.ContainsFunc(args, func(arg string) bool { return strings.Contains(arg, "=") }):
+			err = errors.New("--generate takes names without values; set the other variables in a separate command")
+		default:
+			request.Generate = args
+		}
 		return err
 	})
+}
+
+func getCommand(a *cli.App) *cobra.Command {
+	var preview bool
+	cmd := &cobra.Command{
+		Use: "get STACK NAME", Short: "Print the value of a stored or generated variable", Args: cobra.ExactArgs(2),
+		Long: "Print a variable's value. This needs the admin role, and each read is recorded in the audit log. For the value\n" +
+			"that one preview has generated, name the preview's stack.",
+		Example: "  gitswarm var get shop DB_PASSWORD\n  gitswarm var get pr-42-shop DB_PASSWORD",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := checkStack(args[0]); err != nil {
+				return err
+			}
+			if args[1] == "" || strings.ContainsAny(args[1], "=/") { // it would put a value into the URL
+				return errors.New("the second argument must be a variable's name; to change a value, use `gitswarm var set`")
+			}
+			var got control.VariableValue
+			path := "/v1/stacks/" + url.PathEscape(args[0]) + "/variables/" + url.PathEscape(args[1])
+			if err := a.Get(cmd.Context(), path, url.Values{"preview": {strconv.FormatBool(preview)}}, &got); err != nil {
+				return err
+			}
+			return a.Show(got, func(bool) { fmt.Fprintln(a.Stdout, got.Value) })
+		},
+	}
+	cmd.Flags().BoolVar(&preview, "preview", false, "print the value that is stored for all of the stack's previews")
+	return a.ListFlags(cmd)
 }
 
 func removeCommand(a *cli.App) *cobra.Command {
 	var request control.VariablesRequest
 	return changeCommand(a, &cobra.Command{
 		Use: "rm STACK NAME…", Aliases: []string{"unset"}, Short: "Remove variables", Args: cobra.MinimumNArgs(2),
-		Long:    "Remove stored variables. If the stack still requires one, the change is refused and the stack keeps running.",
+		Long:    "Remove stored variables. If the stack still requires one, the change is refused and the stack keeps running.\n" +
+			"Removing a value that overrides a generated one restores the generated value.",
 		Example: "  gitswarm var rm shop LOG_LEVEL",
 	}, &request, func(names []string) error {
 		request.Remove = names
@@ -118,11 +160,15 @@ func revertCommand(a *cli.App) *cobra.Command {
 func listCommand(a *cli.App) *cobra.Command {
 	var preview bool
 	cmd := &cobra.Command{
-		Use: "ls [STACK]", Short: "List stored variables (values are not shown)", Args: cobra.MaximumNArgs(1),
+		Use: "ls [STACK]", Short: "List stored and generated variables (secret values are not shown)", Args: cobra.MaximumNArgs(1),
 		Example: "  gitswarm var ls\n  gitswarm var ls shop --preview",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			list := []control.Variable{}
-			if err := a.Get(cmd.Context(), "/v1/variables", url.Values{"stack": args}, &list); err != nil {
+			err := a.Get(cmd.Context(), "/v1/variables", url.Values{"stack": args, "public": {"true"}}, &list)
+			if lacksPublicValues(err) {
+				err = a.Get(cmd.Context(), "/v1/variables", url.Values{"stack": args}, &list)
+			}
+			if err != nil {
 				return err
 			}
 			list = slices.DeleteFunc(list, func(v control.Variable) bool { return preview && !v.Preview })
@@ -134,7 +180,7 @@ func listCommand(a *cli.App) *cobra.Command {
 }
 
 func writeList(a *cli.App, list []control.Variable) {
-	table := a.Table("STACK", "NAME", "VISIBILITY", "STATE", "CHANGED", "BY")
+	table := a.Table("STACK", "NAME", "VISIBILITY", "STATE", "CHANGED", "BY", "VALUE")
 	for _, v := range list {
 		visibility, state := "hidden", "not deployed"
 		if v.Exposed {
@@ -150,7 +196,20 @@ func writeList(a *cli.App, list []control.Variable) {
 		case v.Deployed:
 			state = "deployed"
 		}
-		table.Add(v.Stack, v.Name, visibility, state, cli.Ago(time.Now(), v.Changed), cli.OrDash(v.By))
+		table.Add(v.Stack, v.Name, visibility, state, cli.Ago(time.Now(), v.Changed), cli.OrDash(v.By), shownValue(v))
 	}
 	table.Write(a.Stdout)
+}
+
+// shownValue returns an exposed value on one line.
+func shownValue(v control.Variable) string {
+	switch {
+	case v.Generated:
+		return "(generated)"
+	case v.Public == nil:
+		return "-"
+	case *v.Public == "" || strings.ContainsFunc(*v.Public, func(r rune) bool { return !unicode.IsPrint(r) }):
+		return strconv.Quote(*v.Public)
+	}
+	return *v.Public
 }

@@ -41,7 +41,7 @@ func Stored(ctx context.Context, client *cli.Client) (map[swarm.StackName]map[st
 // are some. Stand-ins for those would make valid images and ports look unknown.
 func listWithPublicValues(ctx context.Context, client *cli.Client) (list []control.Variable, err error) {
 	err = client.Get(ctx, "/v1/variables", url.Values{"public": {"true"}}, &list)
-	if failed, ok := errors.AsType[*failure.Failure](err); !ok || failed.Status != http.StatusUnprocessableEntity {
+	if !lacksPublicValues(err) {
 		return list, err
 	}
 	if err := client.Get(ctx, "/v1/variables", nil, &list); err != nil {
@@ -51,4 +51,10 @@ func listWithPublicValues(ctx context.Context, client *cli.Client) (list []contr
 		return nil, err
 	}
 	return list, nil
+}
+
+// lacksPublicValues reports whether a list of variables failed because the server is too old for public=true.
+func lacksPublicValues(err error) bool {
+	failed, ok := errors.AsType[*failure.Failure](err)
+	return ok && failed.Status == http.StatusUnprocessableEntity
 }

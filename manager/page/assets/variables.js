@@ -1,5 +1,5 @@
 // The names of stored variables, secrets and configs, like `gitswarm var ls` and `secret ls`. Values
-// can be set, but the API never returns them.
+// can be set, but only exposed ones are shown.
 import { html, ErrorMessage, StatusBadge, useState } from "./view.js";
 import { live } from "./live.js";
 import { mutate } from "./ask.js";
@@ -12,7 +12,7 @@ const base64 = (text) => btoa(Array.from(new TextEncoder().encode(text), (byte) 
 const Name = ({ name }) => html`<code>${name}</code>`;
 const lastChange = { Changed: ({ changed }) => age(changed), "Changed by": ({ by }) => by };
 
-const intro = "Values are stored encrypted and are not shown here. A change rolls out at once.";
+const intro = "Values are stored encrypted. Only those that a stack exposes are shown here. A change rolls out at once.";
 
 export const VariablesPage = ({ names: [stack] }) => html`
   <${ListPage} title="Variables and secrets" intro=${intro}>
@@ -38,19 +38,28 @@ function AllVariables({ initial }) {
 // Variables lists the variables of a stack, or of all stacks if it is empty.
 function Variables({ stack }) {
   const [scope, setScope] = useState("stack");
-  const [variables, problem] = useResource("v1/variables", { stack });
+  const [variables, problem] = useResource("v1/variables", { stack, public: true });
   return html`
     <${Table} rows=${variables} problem=${problem} keyOf=${(variable) => `${variable.stack} ${variable.name} ${variable.preview}`}
       empty=${html`No variables. To store a whole file, run <code>gitswarm var import ${stack || "STACK"} .env</code>.`}
       columns=${{
         Name, Stack: !stack && ((variable) => html`<a href=${linkTo("stacks", variable.stack)}>${variable.stack}</a>`),
-        State: variableState,
+        Value: variableValue, State: variableState,
         ...lastChange, Actions: canOperate() && removeVariable,
       }} />
     ${canOperate() && (stack ? html`
       <${ValueForm} key=${stack} what="variable" save=${(name, value) => changeVariables(stack, { set: { [name]: value }, preview: scope === "previews" })}>
         <${Select} label="For" value=${scope} options=${[["stack", stack], ["previews", "its previews"]]} onChange=${setScope} />
       <//>` : html`<p class="muted tools">Choose a stack to set a variable.</p>`)}`;
+}
+
+/**
+ * Shows an exposed value, and says where a hidden one comes from.
+ * @param {{public?: string, exposed: boolean, generated?: boolean}} variable
+ */
+function variableValue({ public: value, exposed, generated }) {
+  if (value !== undefined) return html`<code>${value}</code> <span class="muted">exposed</span>`;
+  return html`<span class="muted">${generated ? "generated" : exposed ? "may be exposed" : "hidden"}</span>`;
 }
 
 function variableState({ preview, unused, outdated, deployed }) {
@@ -60,7 +69,8 @@ function variableState({ preview, unused, outdated, deployed }) {
   return html`<${StatusBadge} word="not deployed" />${outdated && " (an older value runs)"}`;
 }
 
-const removeVariable = ({ stack, name, preview }) => html`<${Operation} name="Remove" subject="${name} of ${stack}" danger
+// A generated value cannot be removed while its stack declares it.
+const removeVariable = ({ stack, name, preview, generated, unused }) => (!generated || unused) && html`<${Operation} name="Remove" subject="${name} of ${stack}" danger
   plan=${() => ({
     text: `${preview ? `Previews of ${stack}` : stack} will be deployed without ${name}.`, command: `gitswarm var rm ${stack} ${name}${preview ? " --preview" : ""}`,
   })}
