@@ -1,6 +1,9 @@
 # A web application that is built from source and stores its data in PostgreSQL.
-# DB_PASSWORD comes from a .env file, which is not committed.
 name: shop
+x-gitswarm:
+  generate:
+    DB_PASSWORD: {}   # each environment and preview gets its own
+
 services:
   web:
     build: web
@@ -8,7 +11,7 @@ services:
     environment:
       PGHOST: db
       PGUSER: shop
-      PGPASSWORD: ${DB_PASSWORD:?set it in .env}
+      PGPASSWORD: ${DB_PASSWORD:?}
     depends_on:
       db: {condition: service_healthy}
     healthcheck:
@@ -25,7 +28,7 @@ services:
     image: postgres:17.5
     environment:
       POSTGRES_USER: shop
-      POSTGRES_PASSWORD: ${DB_PASSWORD:?set it in .env}
+      POSTGRES_PASSWORD: ${DB_PASSWORD:?}
     volumes: ["data:/var/lib/postgresql/data"]
     healthcheck:
       test: [CMD, pg_isready, -h, 127.0.0.1, -U, shop]

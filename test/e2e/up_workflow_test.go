@@ -100,6 +100,8 @@ func TestWorkflowGettingStarted(t *testing.T) {
 	if !strings.HasSuffix(output, w.blocks["Deploy from git"][0]) {
 		t.Error("up did not end with the tutorial's next command")
 	}
+	w.sh(0, "gitswarm down", "generated variables") // they keep the cluster
+	w.sh(0, "gitswarm up && curl -fsS http://127.0.0.1:8080", "Orders: tea")
 	w.sh(0, block("Deploy from git", 0)+"curl -fsS http://127.0.0.1:8080; gitswarm status", "Orders: tea", "main@")
 	w.sh(1, "gitswarm up", "follows git")
 	w.sh(1, "gitswarm down -v", "follows git")
@@ -116,6 +118,8 @@ func TestWorkflowGettingStarted(t *testing.T) {
 			w.waitForOutput(w.host, fmt.Sprintf("curl -sS --noproxy '*' --cacert root.pem --resolve %s:443:%s https://%[1]s", domain, h.Address), want)
 		}
 	}
+	w.sh(0, `a=$(gitswarm var get shop DB_PASSWORD) && b=$(gitswarm var get shop-staging DB_PASSWORD) && [ "$a" != "$b" ] && `+
+		`! gitswarm events | grep -F "$a" && gitswarm events && gitswarm var ls shop`, "get-variable name=DB_PASSWORD", "(generated)", "shop.example.org")
 	w.backUpOffSite(block("Back up off-site", 0))
 }
 
