@@ -51,7 +51,7 @@ var homes = map[string][]string{
 	"github.com/minio/minio-go/v7":           {"internal/offsite", "internal/testutil/seaweed"},
 	"github.com/wneessen/go-mail":            {"manager/notify"},
 	"github.com/robfig/cron/v3":              {"internal/util/cron"},
-	"github.com/chromedp":                    {"test/browser"},
+	"github.com/chromedp":                    {"test/browser", "test/demo/preview"},
 	"github.com/santhosh-tekuri/jsonschema":  {"manager/forge/forgetest"},
 }
 

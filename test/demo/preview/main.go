@@ -1,7 +1,7 @@
 // Command demopreview demonstrates preview environments by following pull requests from first
 // commit to merge. It runs a real Gitea server on the local host for the repository, webhooks and
-// comments, and a Gitea runner for the workflow in examples/previews. It exits 1 if anything
-// unexpected happens.
+// comments, and a Gitea runner for the workflow in examples/previews. Chromium plays a reviewer. It
+// exits 1 if anything unexpected happens.
 package main
 
 import (

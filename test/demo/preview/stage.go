@@ -25,10 +25,12 @@ import (
 // A stage is the environment that the demo runs in.
 type stage struct {
 	*narrator.Local
-	forge   *gitea.Server
-	runner  *gitea.Runner
-	repo    *lab.Repo
-	lastRun int // ID of the last CI run that was checked
+	forge    *gitea.Server
+	runner   *gitea.Runner
+	provider provider
+	source   string // ID of the repository's source
+	repo     *lab.Repo
+	lastRun  int // ID of the last CI run that was checked
 
 	screenshots string // output directory; empty disables screenshots
 
@@ -43,7 +45,7 @@ func newStage(ctx context.Context, out io.Writer, screenshots string) (*stage, e
 		return nil, err
 	}
 	s := &stage{Local: local, screenshots: screenshots}
-	for _, step := range []func(context.Context) error{s.pushImages, s.startForge, s.startDaemon} {
+	for _, step := range []func(context.Context) error{s.pushImages, s.startForge, s.startProvider, s.startDaemon} {
 		if err := step(ctx); err != nil {
 			return nil, errors.Join(err, s.cleanup())
 		}
@@ -57,7 +59,7 @@ func (s *stage) pushImages(ctx context.Context) error {
 			return err
 		}
 	}
-	return s.Lab.PushCLIImage(ctx, jobImage)
+	return errors.Join(s.Lab.PushProgram(ctx, "portal:1", "./test/demo/preview/portal"), s.Lab.PushCLIImage(ctx, jobImage))
 }
 
 // startForge starts Gitea and its runner, and creates the repository.
@@ -103,7 +105,7 @@ func (s *stage) cleanup() error {
 	if s.forge != nil {
 		errs = append(errs, s.forge.Close())
 	}
-	return errors.Join(append(errs, s.Close())...)
+	return errors.Join(append(errs, s.provider.close(), s.Close())...)
 }
 
 // setHostname sets the hostname to m1 for all processes that the calling goroutine starts from now

@@ -40,10 +40,10 @@ type pullRequest struct {
 	files               map[string]string
 }
 
-// run opens three pull requests: one that deploys, one that violates a policy, and one that
-// crashes.
+// run opens four pull requests: one that deploys, one that violates a policy, one that crashes, and
+// one that is reviewed in a browser.
 func (s *stage) run(ctx context.Context) error {
-	for _, act := range []func(context.Context) error{s.setUp, s.goodChange, s.rejectedChange, s.failingChange} {
+	for _, act := range []func(context.Context) error{s.setUp, s.goodChange, s.rejectedChange, s.failingChange, s.reviewInBrowser} {
 		if err := act(ctx); err != nil {
 			return err
 		}
@@ -64,6 +64,7 @@ func (s *stage) setUp(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	s.source = source
 	if err := s.setUpCI(ctx, source); err != nil {
 		return err
 	}
