@@ -58,11 +58,14 @@ type Review struct {
 	Status ReviewStatus  `cbor:"523,keyasint,omitzero" json:",omitzero"`
 }
 
-// ReviewPreview is what is remembered of a pull request's preview, to explain its absence later.
+// ReviewPreview is what is remembered of a pull request's preview, to explain a long wait or its absence.
 type ReviewPreview struct {
 	Commit  string `cbor:"1,keyasint,omitempty"` // that it was requested to run
 	Expires int64  `cbor:"2,keyasint,omitempty"` // Unix time; zero once the preview is gone
 	Expired bool   `cbor:"3,keyasint,omitempty"` // it is gone, and was not removed early
+
+	Phase string `cbor:"4,keyasint,omitempty"` // set while it is building or starting
+	Since int64  `cbor:"5,keyasint,omitempty"` // Unix time at which it was first seen in Phase with Commit
 }
 
 // ReviewStatus is the newest commit status of a pull request's preview.

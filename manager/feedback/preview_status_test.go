@@ -152,6 +152,21 @@ func TestPendingStatusEndsWhateverHappensToItsCommit(t *testing.T) {
 	}
 }
 
+func TestPreviewThatCannotBeScheduledDoesNotStayPending(t *testing.T) {
+	run(t, func(t *testing.T, h *harness) {
+		stop := h.startReview(withPreviews)
+		h.finishPreview(swarm.PhaseWaiting)
+		advance(14 * time.Minute)
+		h.wantPreviewStatuses("a1", starting)
+		stop()
+		h.review()
+		advance(time.Minute + pollInterval)
+		h.comment("still starting")
+		h.finishPreview(swarm.PhaseHealthy)
+		h.wantPreviewStatuses("a1", starting, "failure pr-7: still starting after 15 minutes", deployed)
+	})
+}
+
 func TestCommitThatTheForgeHasDroppedDoesNotBlockTheNextStatus(t *testing.T) {
 	run(t, func(t *testing.T, h *harness) {
 		h.startReview(withPreviews)

@@ -3,6 +3,7 @@ package reviews
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/previewenv"
@@ -80,11 +81,21 @@ func (s State) whereToLook() string {
 	return "run `gitswarm preview apply` to see why"
 }
 
+// pendingTimeout returns how long a phase may last before its status fails, or zero if it is not pending. A preview
+// waits indefinitely for a node with capacity, but a required check must end. The status recovers if the preview does.
+func pendingTimeout(phase previewenv.Phase) time.Duration {
+	return map[previewenv.Phase]time.Duration{previewenv.Building: time.Hour, previewenv.Starting: 15 * time.Minute}[phase]
+}
+
 // deployment returns the result of a commit that the preview was requested to run.
 func (s State) deployment(preview Running, review swarm.Review) result {
 	state, inspect := preview.state(), " Run "+s.command("inspect", preview.Name)+" for details."
 	serves := state.Serving.Commit() == preview.Commit
-	switch {
+	timeout := pendingTimeout(state.Phase)
+	switch last := review.Last; {
+	case last.Commit == preview.Commit && last.Phase == string(state.Phase) && s.Now.Sub(time.Unix(last.Since, 0)) > timeout:
+		delay := fmt.Sprintf("still %s after %.0f minutes", state.Phase, timeout.Minutes())
+		return result{Failure, delay, "**The preview is " + delay + ".**" + inspect}
 	case state.Phase == previewenv.Building:
 		return result{Pending, "building", "**The preview is being built.**"}
 	case state.Phase == previewenv.Starting && serves && review.Status.Commit == preview.Commit && review.Status.State == Success:

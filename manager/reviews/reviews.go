@@ -231,7 +231,14 @@ func (s State) observe(p PullRequest, review swarm.Review, preview *Running) swa
 	if preview.Commit == p.Commit && s.isAutomatic(p) { // even if CI was faster, it is not started again once it is gone
 		review.Preview = p.Commit
 	}
+	last, phase := review.Last, preview.state().Phase
 	review.Last = swarm.ReviewPreview{Commit: preview.Commit, Expires: preview.Until.Unix()}
+	if pendingTimeout(phase) > 0 {
+		review.Last.Phase, review.Last.Since = string(phase), s.Now.Unix()
+		if last.Commit == preview.Commit && last.Phase == string(phase) {
+			review.Last.Since = last.Since
+		}
+	}
 	review.Shared = review.Shared || preview.Link != ""
 	return review
 }
