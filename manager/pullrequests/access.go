@@ -74,7 +74,11 @@ func (r *Runner) OpenPreview(ctx context.Context, source swarm.SourceID, name, p
 		return "", err
 	}
 	target, err := url.Parse(page)
-	if err != nil || !r.serves(preview, target) {
+	scheme := ""
+	if err == nil && target.User == nil && (target.Scheme == "https" || target.Scheme == "http") {
+		scheme = r.schemeOf(preview, hostOf(target))
+	}
+	if scheme == "" {
 		return "", failure.Invalid("preview "+name+" does not serve this URL", "run `gitswarm preview ls` to see its URLs")
 	}
 	if preview.Login == "" || !r.Store.Speaks(previewenv.Level) {
@@ -86,13 +90,12 @@ func (r *Runner) OpenPreview(ctx context.Context, source swarm.SourceID, name, p
 	}
 	now := time.Now()
 	ticket := key.Ticket(hostOf(target), now, now.Add(previewauth.SessionTTL))
-	return previewauth.LoginURL(target.Scheme+"://"+target.Host, ticket, target.RequestURI()), nil
+	return previewauth.LoginURL(scheme+"://"+target.Host, ticket, target.RequestURI()), nil
 }
 
-// serves reports whether a route of the preview has the host of target. A ticket is never sent in
-// plaintext to a host that has HTTPS.
-func (r *Runner) serves(preview previewenv.Preview, target *url.URL) bool {
-	host, scheme := hostOf(target), ""
+// schemeOf returns "https" if a route of the preview serves host with TLS, so that a ticket is not sent in
+// plaintext. It returns "" if no route has the host.
+func (r *Runner) schemeOf(preview previewenv.Preview, host string) (scheme string) {
 	_, parent, _ := strings.Cut(host, ".")
 	view := r.Store.View()
 	for _, stack := range preview.Stacks {
@@ -108,7 +111,7 @@ func (r *Runner) serves(preview previewenv.Preview, target *url.URL) bool {
 			}
 		}
 	}
-	return scheme != "" && target.Scheme == scheme && target.User == nil
+	return scheme
 }
 
 func hostOf(u *url.URL) string { return strings.TrimSuffix(strings.ToLower(u.Hostname()), ".") }

@@ -2,6 +2,7 @@ package pullrequests
 
 import (
 	"net/url"
+	"strings"
 	"testing"
 	"time"
 
@@ -99,15 +100,16 @@ func TestTicketIsIssuedOnlyForAURLOfThePreview(t *testing.T) {
 	run(t, func(t *testing.T, h *harness) {
 		h.startServed("pr-1")
 		h.startServed("pr-2")
-		for _, page := range []string{"https://pr-1.shop.org/a?b", "https://ana.pr-1.shop.org:8443"} {
+		for _, page := range []string{"https://pr-1.shop.org/a?b", "https://ana.pr-1.shop.org:8443", "http://pr-1.shop.org"} {
 			login, err := h.OpenPreview(t.Context(), "infra", "pr-1", page)
 			must(t, err)
 			equal(t, "the ticket for "+page+" admits", h.admits("pr-1", login), true)
+			equal(t, "it is sent with TLS", strings.HasPrefix(login, "https://"), true)
 			advance(5 * time.Minute)
 			equal(t, "it admits later", h.admits("pr-1", login), false)
 		}
 		for _, page := range []string{
-			"https://pr-2.shop.org/", "https://shop.org/", "http://pr-1.shop.org/", "//pr-1.shop.org/", "https://pr-1.shop.org.example.net/",
+			"https://pr-2.shop.org/", "https://shop.org/", "//pr-1.shop.org/", "https://pr-1.shop.org.example.net/",
 			"https://pr-1.shop.org@example.net/", `https://example.net\.pr-1.shop.org/`, "javascript://pr-1.shop.org/%0Aalert(1)", "",
 		} {
 			_, err := h.OpenPreview(t.Context(), "infra", "pr-1", page)
