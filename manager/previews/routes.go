@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/previewauth"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -92,7 +93,7 @@ func (b *builder) rewriteSteps(service string, route swarm.Route, hosts swarm.Pr
 	if b.Rules.Open {
 		return kept
 	}
-	login := swarm.RouteStep{Auth: &swarm.AuthStep{Users: []string{b.Login}, Realm: "preview " + b.Name, Remove: true}}
+	login := swarm.RouteStep{Auth: &swarm.AuthStep{Users: []string{b.Login}, Realm: previewauth.RealmPrefix + b.Name, Remove: true}}
 	if !b.Topology.OldManagers {
 		login.Auth.CORSHosts = hosts
 	}
