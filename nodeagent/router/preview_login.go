@@ -96,7 +96,9 @@ func (v *previewVisitor) continueLogin(x *exchange, query url.Values, end time.T
 		return loginRedirect(previewauth.LoginPath + "?" + next.Encode())
 	case end.IsZero() && query.Has(checkParameter):
 		return loginPage(x, http.StatusForbidden, loginText{Title: "This preview needs cookies", Text: "Allow cookies for " + x.hostName + ", and open the link again."})
-	case !end.IsZero(), v.hasPassword:
+	case v.hasPassword: // after a relative redirect, the page's address would keep a password that the user put in it
+		return loginRedirect(x.originOf(x.hostName) + cmp.Or(to, "/"))
+	case !end.IsZero():
 		return loginRedirect(cmp.Or(to, "/"))
 	case to != "" && v.Access.SignOn != "":
 		return v.signOn(x, to)
@@ -114,7 +116,7 @@ func (v *previewVisitor) tour(x *exchange) []string {
 func (v *previewVisitor) askForLogin(x *exchange) *response {
 	to := x.path + x.query
 	switch {
-	case len(v.Key) == 0, x.secure != v.route.TLS, x.Fields.Has("Authorization"), !isLocalPath(to):
+	case len(v.Key) == 0, x.secure != v.route.TLS, !isLocalPath(to):
 	case x.isNavigation():
 		hosts := v.tour(x)
 		if from, err := url.Parse(x.Fields.Get("Referer")); err == nil && from.Hostname() != x.hostName && v.hasHost(x, from.Hostname()) {
@@ -125,7 +127,7 @@ func (v *previewVisitor) askForLogin(x *exchange) *response {
 		}
 		// A browser that is asked for the password there does not send it with the application's requests.
 		return loginRedirect(previewauth.LoginPath + "?" + url.Values{previewauth.ReturnParameter: {to}}.Encode())
-	case x.fromBrowser() && v.Access.SignOn != "" && !x.Fields.Has("Sec-Fetch-Dest"):
+	case x.fromBrowser() && v.Access.SignOn != "" && !x.Fields.Has("Sec-Fetch-Dest") && !x.Fields.Has("Authorization"):
 		return v.signOn(x, to)
 	}
 	return v.challenge(x)

@@ -238,6 +238,7 @@ func TestSingleSignOnSendsOnlyBrowsersToTheWebUI(t *testing.T) {
 	h.apply()
 	v, origin := h.newVisitor(), "https://"+otherPreviewHost
 	v.want("GET "+origin+"/a?b", navigation, "Location: https://ui.org/#/open?name=pr-2&source=infra&url="+url.QueryEscape(origin+"/a?b"))
+	v.want("GET "+origin, navigation+"\nAuthorization: Basic YXBwOnVzZXI=", "Location: https://ui.org/") // the application's own
 	v.want("GET "+origin, "", "status 401", "Basic realm")
 	v.want("GET "+origin+"/.gitswarm/login", navigation, "status 401", "Basic realm")
 	ticket := keyOf("pr-2").Ticket(otherPreviewHost, time.Now(), time.Now().Add(time.Hour))

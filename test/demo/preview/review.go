@@ -121,8 +121,7 @@ func (r *review) byPassword(_ context.Context, b *browser) error {
 	r.Say("in another browser, the password logs in to both domains")
 	withPassword := strings.Replace(r.url, "//", "//preview:"+r.password+"@", 1) // a headless browser has no dialog
 	return inOrder(
-		func() error { return b.open(withPassword+"/echo", "echo of GET") },
-		func() error { return b.open(r.url, portalDone) },
+		func() error { return b.open(withPassword, portalDone) },
 		func() error { return r.checkPortal(b) },
 	)
 }

@@ -26,7 +26,7 @@ const calls = {
   "WebSocket": socket,
   "the login's redirects end at": async () => (await fetch("/.gitswarm/login?via=" + location.hostname)).url,
 };
-out.append("the page sees: ", location.href, " ", document.referrer, " ", document.cookie, "\n");
+out.append("the page sees: ", document.URL, " ", document.referrer, " ", document.cookie, "\n");
 for (const [name, call] of Object.entries(calls)) out.append(name, ": ", await call().catch((error) => "failed: " + error), "\n");
 out.append("all calls are done");
 </script>`
