@@ -205,8 +205,8 @@ demo-postgres-ha: setup compile ## kill, partition and reboot the primary of exa
 	@go run ./test/chaos -v -scenario postgres-ha -rounds $(ROUNDS) $(if $(SEED),-seed $(SEED))
 
 .PHONY: demo-preview
-demo-preview: setup compile ## pull request previews with a real Gitea and CI runner (needs root; under 2 minutes; SCREENSHOTS=docs/images updates the screenshots)
-	@scripts/setup --docker
+demo-preview: setup compile ## pull request previews with a real Gitea, CI runner and Chromium (needs root; about 2 minutes; SCREENSHOTS=docs/images updates the screenshots)
+	@scripts/setup --docker --browser
 	@gitea=$$(scripts/gitea) && PATH="$$gitea:$$PATH" go run ./test/demo/preview -screenshots '$(SCREENSHOTS)'
 
 ##@ Static checks

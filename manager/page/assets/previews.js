@@ -3,7 +3,7 @@ import { html, ErrorMessage, StatusBadge } from "./view.js";
 import { now, formatDuration } from "./time.js";
 import { Commit, PullRequest } from "./links.js";
 import { ActionButton } from "./act.js";
-import { ExternalLink } from "./list-page.js";
+import { withQuery } from "./ask.js";
 import { usePolling } from "./answer.js";
 
 export function Previews() {
@@ -22,7 +22,7 @@ export function Previews() {
           <${PullRequest} stack=${{ preview }} /></td>
         <td data-label="left">${formatDuration(Date.parse(preview.until) - now())}</td>
         <td>${preview.stacks.map((name) => html`<a href="#/stacks/${encodeURIComponent(name)}">${name}</a> `)}</td>
-        <td>${preview.urls.map((url) => html`<${ExternalLink} url=${url} /> `)}</td>
+        <td>${preview.urls.map((url) => html`<a href=${withQuery("#/previews/open", { source: preview.source, name: preview.name, url })} target="_blank">${url}</a> `)}</td>
         <td><${ActionButton} showCommand command="gitswarm preview extend ${preview.name}" /><${ActionButton} showCommand command="gitswarm preview rm ${preview.name}" /></td>
       </tr>`)}</tbody></table>`}`;
 }
