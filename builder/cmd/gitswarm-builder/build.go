@@ -77,7 +77,11 @@ func (b *build) solve(ctx context.Context, options map[string]string) (*buildpro
 	job, err := solver.NewSolver(solver.SolverOpt{
 		DefaultCache: b.cache.keys,
 		ResolveOpFunc: func(v solver.Vertex, builder solver.Builder) (solver.Op, error) {
-			return b.cache.ResolveOp(v, bridges.Bridge(builder), sessions, worker.ProxyOpt{})
+			op, err := b.cache.ResolveOp(v, bridges.Bridge(builder), sessions, worker.ProxyOpt{})
+			if err != nil {
+				return nil, err
+			}
+			return b.cache.restrict(v, op), nil
 		},
 	}).NewJob(sessionID)
 	if err != nil {

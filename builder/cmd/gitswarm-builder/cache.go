@@ -40,6 +40,8 @@ type buildCache struct {
 	*base.Worker
 	workers *worker.Controller
 	keys    solver.CacheManager
+
+	restricted bool // see untrusted.go
 }
 
 func nativePlatform() ocispec.Platform { return platforms.Normalize(platforms.DefaultSpec()) }
@@ -89,6 +91,14 @@ func (b *build) tryOpenCache(ctx context.Context) (err error) {
 		if err := errors.Join(c.CacheMgr.Prune(ctx, nil, unfinished), os.RemoveAll(b.state.timesDir())); err != nil {
 			return err
 		}
+	}
+	if b.Untrusted {
+		err = b.adoptCache(ctx, c)
+	} else {
+		err = b.recordInputs()
+	}
+	if err != nil {
+		return err
 	}
 	keys, err := bboltcachestorage.NewStore(filepath.Join(b.state.cacheDir, "keys.db"))
 	if err := errors.Join(err, c.workers.Add(c.Worker)); err != nil {

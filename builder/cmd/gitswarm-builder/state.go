@@ -20,6 +20,7 @@ type state struct {
 	cacheDir string
 	runDir   string // a tmpfs, because runtime bundles contain secrets
 
+	fresh       bool      // the cache was empty
 	interrupted bool      // the previous builder was killed
 	changed     time.Time // the modification time for files that this build finds changed
 }
@@ -54,7 +55,7 @@ func (s *state) markInUse(requested time.Time) error {
 	}
 	status, _ := os.ReadFile(s.statusFile()) // unreadable counts as untrusted
 	s.interrupted = bytes.Equal(status, boot)
-	if !s.interrupted && string(status) != statusClean {
+	if s.fresh = !s.interrupted && string(status) != statusClean; s.fresh {
 		if err := s.discard(); err != nil {
 			return err
 		}
@@ -75,6 +76,15 @@ func (s *state) markInUse(requested time.Time) error {
 	}
 	_, err = file.Write(boot)
 	return errors.Join(err, file.Close())
+}
+
+// writeFile replaces a file in the cache directory. A builder that is killed leaves the old content or the new.
+func (s *state) writeFile(name, text string) error {
+	path := filepath.Join(s.cacheDir, name)
+	if err := os.WriteFile(path+".new", []byte(text), 0o600); err != nil {
+		return err
+	}
+	return os.Rename(path+".new", path)
 }
 
 func (s *state) markClean() error {

@@ -18,13 +18,18 @@ import (
 const Binary = "gitswarm-builder"
 
 // Version changes whenever a builder that ignored the change would build wrongly or unsafely.
-const Version = 1
+const Version = 2
 
 // Request describes one build. Directories are absolute paths.
 type Request struct {
 	StateDir   string // the cache; one builder uses it at a time, and it can be deleted between builds
 	OutputDir  string // receives an OCI layout without base layers; hard links if on StateDir's file system
 	CacheBytes int64  // StateDir is pruned to this size after the build; 0 means no bound
+
+	// Untrusted marks code that nobody has approved. StateDir may be a copy of the cache of trusted builds,
+	// and the build gets nothing from it that depends on inputs which it does not have itself.
+	Untrusted bool
+	Private   bool // the context is not in the repository, so untrusted builds do not have it
 
 	Runtime  string   // path of crun or runc
 	Cgroup   string   // cgroup path as in the OCI spec, such as /a/b; each RUN step gets a child of it
