@@ -66,6 +66,14 @@ func (b *Builder) Throttle() swarm.BuildThrottle {
 // ClearCache removes the build cache, except for the part that a running build uses.
 func (b *Builder) ClearCache() { b.freeCache(func() bool { return true }) }
 
+// removePreviewCache removes the build cache of a preview's stack. The Builder may be nil.
+func (b *Builder) removePreviewCache(ctx context.Context, scope string) error {
+	if b == nil || b.custom != nil {
+		return nil
+	}
+	return b.runner.RemovePreviewCache(ctx, scope)
+}
+
 // freeCache removes build caches while needed returns true, and reports whether it removed any. The
 // Builder may be nil.
 func (b *Builder) freeCache(needed func() bool) bool {

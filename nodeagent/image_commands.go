@@ -44,6 +44,8 @@ func (a *Agent) serveImageCommand(ctx context.Context, up wire.Attached, command
 		result.Missing = slices.DeleteFunc(command.Digests, func(blob swarm.Digest) bool { return store.HasBlob(ctx, blob) })
 	case wire.BlobRead, wire.BlobWrite:
 		err = transferBlob(ctx, store, manager, command)
+	case wire.PreviewCacheRemove:
+		err = a.config.Builder.removePreviewCache(ctx, command.Name)
 	default:
 		err = fmt.Errorf("unknown image action %q: run `gitswarm cluster upgrade`", command.Action)
 	}

@@ -20,6 +20,9 @@ type BuildRequest struct {
 	Scope    string            `cbor:"6,keyasint,omitempty"` // any text; only builds with equal scopes share a cache
 	Preview  bool              `cbor:"7,keyasint,omitempty"` // its cache is evicted first, and it gets no proxy password
 
+	Seed   string `cbor:"540,keyasint,omitempty"` // of a preview: the production scope whose cache is copied if Scope has none
+	Upload bool   `cbor:"541,keyasint,omitempty"` // the files are not from git
+
 	// The dispatcher sets these from the cluster state.
 	Settings swarm.BuildSettings `cbor:"8,keyasint,omitzero"`
 	Nodes    []string            `cbor:"9,keyasint,omitempty"` // IP addresses that lead into the cluster

@@ -26,6 +26,8 @@ const (
 	BlobCheck    ImageAction = "check-blobs"
 	BlobRead     ImageAction = "read-blob"
 	BlobWrite    ImageAction = "write-blob"
+
+	PreviewCacheRemove ImageAction = "remove-preview-cache" // remove the build cache whose scope is Name
 )
 
 // ImageCommand is the leader's request for an ImageAction.

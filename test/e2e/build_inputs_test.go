@@ -139,12 +139,24 @@ func TestBuildOfPreviewIsIsolatedFromProduction(t *testing.T) {
 		return w.run(want, "preview", "apply", "--name", "pr-1", "--ref", "feature", "--wait", "--timeout", "90s")
 	}
 	expect(t, "a new preview", preview(0, map[string]string{"src/version": "b"}), "https://pr-1.shop.example.org")
-	w.expectBuilt("a preview has its own cache", "pr-1-shop/web", "b", 2)
+	w.expectBuilt("a preview starts from production's cache", "pr-1-shop/web", "ab", 2)
 	w.wait(w.push(map[string]string{"src/version": "b"}), 0)
-	w.expectBuilt("production builds the same files again", "shop/web", "ab", 3)
+	w.expectBuilt("production builds the same files again, and has nothing of the preview's", "shop/web", "ab", 3)
 
 	expect(t, "another base image", preview(2, map[string]string{"src/Dockerfile": "FROM REGISTRY/app:v1\n"}), "previews.images")
 	expect(t, "production's secret", preview(4, map[string]string{"shop/compose.yaml": withSecret}), "may not read the external secret token")
 	w.wait(w.push(map[string]string{"shop/compose.yaml": withSecret, "src/version": "c"}), 0)
 	w.expectBuilt("production reads its secret", "shop/web", "abcs3cr3t-token", 5)
+
+	w.propose("copycat", map[string]string{"shop/compose.yaml": "services: {web: {build: ../src, " + instant + "}}\n"})
+	w.run(0, "preview", "apply", "--name", "pr-2", "--ref", "copycat", "--wait", "--timeout", "90s")
+	w.expectBuilt("a preview repeats the step that had the secret", "pr-2-shop/web", "c", 6)
+
+	caches := func() []string {
+		found, _ := filepath.Glob(filepath.Join(w.Dir, "data", "build-cache", "*.preview"))
+		return found
+	}
+	w.until("both previews have a cache", func() bool { return len(caches()) == 2 })
+	w.run(0, "preview", "rm", "pr-1")
+	w.until("a removed preview has no cache", func() bool { return len(caches()) == 1 })
 }

@@ -61,6 +61,9 @@ func (c *Controller) start(ctx context.Context, build swarm.Build, nodes []swarm
 	if len(nodes) > 0 {
 		c.logs.Store(build.ID, a.log)
 	}
+	for _, node := range nodes {
+		c.notePreviewCache(build, node)
+	}
 	c.workers.Go(func() {
 		defer cancel()
 		err := a.run(ctx, running)
@@ -129,7 +132,7 @@ func (a *attempt) buildImage(ctx context.Context) (swarm.ImageFacts, error) {
 	service := a.build.Services[0]
 	request := wire.BuildRequest{
 		Image: swarm.BuiltImageName(service.Stack(), service.Name()), Time: a.build.Queued,
-		Scope: cacheScope(a.build), Preview: a.build.Preview != "",
+		Scope: cacheScope(a.build), Preview: a.build.Preview != "", Seed: seedScope(a.Store.View(), a.build), Upload: a.build.Upload != "",
 	}
 	if err := a.loadInputs(ctx, &request); err != nil {
 		return swarm.ImageFacts{}, err

@@ -32,6 +32,7 @@ const sweepInterval = 10 * time.Second
 type Agents interface {
 	Build(context.Context, swarm.NodeID, wire.BuildRequest, dispatcher.BuildHandler) (*buildproto.Result, error)
 	AllowImage(swarm.NodeID, swarm.Digest) (revoke func())
+	ImageCommand(context.Context, swarm.NodeID, wire.ImageCommand) (wire.ImageResult, error)
 }
 
 // Images keeps the images that exist only in the cluster.
@@ -72,6 +73,8 @@ type Controller struct {
 	writing chan struct{} // a lock that is held while a record is read, changed and proposed
 	workers sync.WaitGroup
 	logs    sync.Map // *buildLog of running attempts, by build ID
+
+	previewCaches sync.Map // by previewCache: whether its removal is in progress
 
 	// Only Run's goroutine uses these.
 	attempts map[string]*attempt              // that are running or backing off, by build ID

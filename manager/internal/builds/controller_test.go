@@ -33,6 +33,7 @@ type cluster struct {
 	current *Controller
 	resign  func()
 	running sync.Map // chan error, by "stack@node" or "copy"
+	latest  atomic.Pointer[wire.BuildRequest]
 }
 
 func inCluster(t *testing.T, archs []string, test func(*cluster)) {
@@ -83,7 +84,7 @@ func (c *cluster) propose(command store.Command) error {
 
 func (c *cluster) accept(name swarm.StackName, head swarm.Rendered) error {
 	stack := store.AcceptStack{Name: name, Head: head}
-	if name == "pr" {
+	if strings.HasPrefix(string(name), "pr") {
 		stack.Preview = &swarm.Preview{Name: "pr"}
 	}
 	return c.propose(store.Command{AcceptStacks: &store.AcceptStacks{Stacks: []store.AcceptStack{stack}}})
@@ -108,6 +109,7 @@ func (c *cluster) block(ctx context.Context, name string) error {
 }
 
 func (c *cluster) Build(ctx context.Context, node swarm.NodeID, r wire.BuildRequest, h dispatcher.BuildHandler) (*buildproto.Result, error) {
+	c.latest.Store(&r)
 	h.Log(buildproto.Log{Text: "output of " + string(node) + "\n"})
 	return &buildproto.Result{Digest: r.Platform}, c.block(ctx, strings.Split(r.Image, "/")[2]+"@"+string(node))
 }
@@ -127,11 +129,11 @@ func (c *cluster) Replicate(ctx context.Context, _ swarm.Digest, _ ...swarm.Node
 	return c.block(ctx, "copy")
 }
 
-// push submits a stack with one built service, and returns the build's ID. "pr" is a preview.
+// push submits a stack with one built service, and returns the build's ID. "pr" and "pr-shop" are previews.
 func (c *cluster) push(name swarm.StackName, version string) string {
 	stack := &swarm.Stack{Name: name, Services: []swarm.Service{{Name: "web", Build: &appSpec}}}
 	r := Resolver{Origin: Origin{Commit: commitOf(c.t, appFiles, files{"app/version": version}), Upload: true}, State: c.Store.View(), Blobs: c.Blobs, Stack: stack}
-	if name == "pr" {
+	if strings.HasPrefix(string(name), "pr") {
 		r.Preview = "pr"
 	}
 	build, err := r.Resolve(c.t.Context(), stack.Services[0])

@@ -172,13 +172,18 @@ func (r *Resolver) identify(ctx context.Context, want swarm.Build, service swarm
 	return want, err
 }
 
-// previous returns the service's latest build, or the zero Build.
+// previous returns the service's latest build, or the zero Build. A preview begins with production's base
+// images, which the cached steps depend on and which the commit will get after its merge.
 func (r *Resolver) previous(service string) swarm.Build {
 	for _, stack := range r.Previous {
 		before, _ := stack.Service(service)
 		if build, found := r.State.Build(before.BuildID); found {
 			return build
 		}
+	}
+	id := swarm.NewServiceID(r.Stack.Name, service)
+	if production := productionBuild(r.State, r.Source, r.Preview, id); production.ID != "" {
+		return swarm.Build{Bases: production.Bases}
 	}
 	return swarm.Build{}
 }

@@ -83,20 +83,20 @@ func eligibleNodes(state State, build swarm.Build, platform string) (nodes []swa
 	return slices.Concat(nodes[next:], nodes[:next]), reason
 }
 
-// cacheNode returns the node that last built the same service.
+// cacheNode returns the node that last built the same service. A preview starts from production's cache.
 func cacheNode(state State, build swarm.Build) swarm.NodeID {
 	for _, other := range state.Builds() {
 		if other.Node != "" && other.Services[0] == build.Services[0] && (other.ID != build.ID || build.Attempts == 0) {
 			return other.Node
 		}
 	}
-	return ""
+	return productionBuild(state, build.Source, build.Preview, build.Services[0]).Node
 }
 
 // cacheScope names the cache that a build may read and write.
 func cacheScope(build swarm.Build) string {
 	if build.Preview != "" {
-		return fmt.Sprintf("preview/%s/%s", build.Source, build.Preview)
+		return fmt.Sprintf("preview/%s/%s/%s", build.Source, build.Preview, build.Services[0].Stack())
 	}
 	return fmt.Sprintf("stack/%s/%s", build.Source, build.Services[0].Stack())
 }

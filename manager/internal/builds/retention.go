@@ -24,6 +24,7 @@ const (
 // sweep notes which deployed images are unavailable, and removes obsolete records.
 func (c *Controller) sweep(ctx context.Context, view *store.View) error {
 	clear(c.notified)
+	c.removePreviewCaches(ctx, view)
 	all := view.Builds()
 	if len(all) == 0 {
 		return nil

@@ -44,6 +44,7 @@ type Runner struct {
 	config   Config
 	caches   caches
 	slot     chan struct{}
+	scope    atomic.Value // string: of the latest build
 	mismatch atomic.Pointer[versionMismatch]
 
 	throttles throttleReport
@@ -106,6 +107,7 @@ func (r *Runner) Run(ctx context.Context, job Job) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+	r.scope.Store(job.Scope)
 	builder, err := r.findBuilder()
 	if err != nil {
 		return err
@@ -143,6 +145,19 @@ func (r *Runner) Sweep() error {
 		return fmt.Errorf("remove an interrupted build: %w", err)
 	}
 	return nil
+}
+
+// RemovePreviewCache removes the cache of a preview. If a build is using it, it waits for that to end.
+func (r *Runner) RemovePreviewCache(ctx context.Context, scope string) error {
+	if r.scope.Load() == scope {
+		select {
+		case r.slot <- struct{}{}:
+			defer func() { <-r.slot }()
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return r.caches.remove(r.caches.path(scope, true))
 }
 
 // FreeCache removes caches for as long as needed returns true, and reports how many bytes that

@@ -68,6 +68,16 @@ func (c caches) checkIn(path string, limit int64) error {
 	return err
 }
 
+// remove deletes a cache if it exists. It renames the file first, because a build could otherwise check it
+// out while it is being emptied. What a crash leaves of it is evicted like any preview's cache.
+func (c caches) remove(path string) error {
+	removed := path + ".removed" + previewExt
+	if err := os.Rename(path, removed); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return removeImage(removed)
+}
+
 // evict removes caches while needed returns true for their total size: those of previews first, and
 // then the least recently used.
 func (c caches) evict(needed func(total int64) bool) (freed int64, err error) {

@@ -102,12 +102,15 @@ func (s *sandbox) openDisk(ctx context.Context) error {
 	if _, err := s.caches.evict(tight); err != nil {
 		return err
 	}
-	s.limits = limitsFor(settings, readCapacity(s.config.Dir))
-	if err := s.limits.check(); err != nil {
+	if err := limitsFor(settings, readCapacity(s.config.Dir)).check(); err != nil {
 		return err
 	}
 	size := (settings.Cache + settings.Disk) / blockSize * 11 / 10 * blockSize // a tenth for ext4's own use
 	found, err := s.caches.checkOut(s.caches.path(s.job.Scope, s.job.Preview), size)
+	if err == nil && !found {
+		found = s.seed(ctx, size)
+	}
+	s.limits = limitsFor(settings, readCapacity(s.config.Dir)) // a copy has taken space
 	if err == nil && !found {
 		err = formatDisk(ctx, s.caches.active(), size)
 	}
@@ -118,6 +121,22 @@ func (s *sandbox) openDisk(ctx context.Context) error {
 		return err
 	}
 	return s.disk.prepare(s.limits.disk)
+}
+
+// seed gives a preview's first build a copy of production's cache, and reports whether it did. The builder
+// removes what is private. It cannot do that for a proxy's password, which any step may have stored.
+func (s *sandbox) seed(ctx context.Context, size int64) bool {
+	trusted, _ := proxySettings(false)
+	untrusted, _ := proxySettings(true)
+	if !s.job.Preview || s.job.Seed == "" || s.job.Spec.NoCache || !maps.Equal(trusted, untrusted) {
+		return false
+	}
+	room := readCapacity(s.config.Dir).spareDisk() - min(s.job.Settings.Disk, comfortDisk)
+	copied, err := s.caches.checkOutCopy(ctx, s.caches.path(s.job.Seed, false), size, room)
+	if err != nil && ctx.Err() == nil {
+		s.config.Log.Warn("failed to copy production's build cache; the preview starts without it", "err", err)
+	}
+	return copied
 }
 
 // run builds while it watches the limits, and waits for the builder to exit.
@@ -195,7 +214,8 @@ func (s *sandbox) request() buildproto.Request {
 	return buildproto.Request{
 		StateDir: filepath.Join(disk, stateDir), OutputDir: filepath.Join(disk, outputDir),
 		CacheBytes: job.Settings.Cache / 4 * 3, // the builder does not count metadata
-		Runtime:    job.Runtime, Cgroup: s.config.Cgroup, AppArmor: job.AppArmor, DNS: []string{s.network.Resolver.String()},
+		Untrusted:  job.Preview, Private: job.Upload,
+		Runtime: job.Runtime, Cgroup: s.config.Cgroup, AppArmor: job.AppArmor, DNS: []string{s.network.Resolver.String()},
 		Name: job.Image, Time: job.Time, Platform: job.Platform, Secrets: job.Secrets,
 		Context: source(cmp.Or(spec.Context, ".")), Dockerfile: source(spec.Dockerfile), Inline: spec.Inline, Contexts: contexts,
 		Args: args, Target: spec.Target, Labels: spec.Labels,
