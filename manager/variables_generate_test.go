@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -137,7 +139,7 @@ func TestExistingDataNeedsADecision(t *testing.T) {
 	s.pushAndSync(map[string]string{"shop/compose.yaml": web("1", fixedForData)})
 	s.healthy("shop")
 	s.pushAndSync(map[string]string{"shop/compose.yaml": web("1", generatedForData)})
-	const remedy = "data in volume shop/data; store the value that the data was created with by running `gitswarm var set shop PASSWORD`, " +
+	const remedy = "out of volume shop/data; set the old value with `gitswarm var set shop PASSWORD`, " +
 		"or allow a new one with `gitswarm var set shop PASSWORD --generate`"
 	s.refusedFor("shop", remedy)
 	if f := s.record("shop").Problem.Refuse[0]; f.File != "shop/compose.yaml" || f.Line == 0 || len(s.config.Store.View().AllGenerated()) > 0 {
@@ -152,6 +154,18 @@ func TestExistingDataNeedsADecision(t *testing.T) {
 	if got := s.passwordOf("shop"); len(got) != 20 {
 		t.Errorf("after --generate, the password is %q", got)
 	}
+}
+
+func TestDataOutsideOfNamedVolumesNeedsADecision(t *testing.T) {
+	s := siteThatGenerates(t)
+	s.imageWith("web:volume", v1.Config{Volumes: map[string]struct{}{"/db": {}}})
+	const fixed = "    environment: {PASSWORD: old-secret}\n"
+	s.pushAndSync(map[string]string{"anonymous/compose.yaml": web("volume", fixed), "seeded/compose.yaml": web("1", fixed)})
+	s.healthy("anonymous")
+	s.healthy("seeded")
+	s.pushAndSync(map[string]string{"anonymous/compose.yaml": web("volume", withPassword+generates), "seeded/compose.yaml": web("1", generatedForData)})
+	s.refusedFor("anonymous", "the anonymous volume at /db")
+	s.refusedFor("seeded", "the data that web has written to /data")
 }
 
 func TestNewClusterDoesNotGenerateForItsBackups(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/gitswarm/gitswarm/gitsync"
@@ -64,14 +65,14 @@ func (r *renderer) refuseLockouts(ctx context.Context, c *candidate) (shared []s
 	var findings []swarm.Finding
 	for _, added := range c.generation.added {
 		revision := variables.Revision{Stack: c.stack, Contents: c.loaded.Contents, Running: c.before}
-		revision.Data = func(service string, mount swarm.Mount) string { return c.dataIn(view, service, mount, added.giver) }
+		revision.Data = func(s swarm.Service, m swarm.Mount) string { return c.dataIn(view, s, m, added.giver) }
 		data := revision.Lockout(added.text, added.Shared)
 		if data == "" || slices.Contains(c.variables.Generate, added.Name) {
 			continue
 		}
 		command := "gitswarm var set " + c.variablesTarget(view) + " " + added.Name
-		text := fmt.Sprintf("%s has no value yet, and a new one could lock the stack out of the data in %s; "+
-			"store the value that the data was created with by running `%s`, or allow a new one with `%[3]s --generate`", added.Name, data, command)
+		text := fmt.Sprintf("a new %s could lock the stack out of %s; set the old value with `%s`, "+
+			"or allow a new one with `%[3]s --generate`", added.Name, data, command)
 		if c.preview {
 			text += fmt.Sprintf("; to start without data instead, run `gitswarm preview rm %s`", c.origin.Preview)
 		}
@@ -124,20 +125,22 @@ func (r *renderer) viewWithVolumes(ctx context.Context, c *candidate) *store.Vie
 }
 
 // dataIn describes the data that a mount has or may have, or returns "". The volumes of giver do not count.
-func (c *candidate) dataIn(view *store.View, service string, mount swarm.Mount, giver swarm.StackName) string {
+func (c *candidate) dataIn(view *store.View, service swarm.Service, mount swarm.Mount, giver swarm.StackName) string {
 	switch {
 	case c.isHostData(mount):
 		if entries, err := os.ReadDir(mount.Source); mount.WorkTree && len(entries) == 0 && (err == nil || errors.Is(err, fs.ErrNotExist)) {
 			return ""
 		}
-		return mount.Source
+		return "its data in " + mount.Source
 	case mount.Kind != swarm.MountVolume || mount.ReadOnly:
 		return ""
 	case mount.Source == "":
-		if _, runs := c.before.Service(service); runs || c.fromDocker {
+		if _, runs := c.before.Service(service.Name); runs || c.fromDocker {
 			return "the anonymous volume at " + mount.Target
 		}
 		return ""
+	case slices.ContainsFunc(c.inherited(service), func(m swarm.Mount) bool { return m.Target == mount.Target }):
+		return "the data that " + service.Name + " has written to " + mount.Target // it seeds the new volume
 	}
 	id := swarm.NewVolumeID(c.found.Name, mount.Source)
 	kept, _ := placement.VolumesNamed(view, id)
@@ -159,12 +162,20 @@ func (c *candidate) isHostData(mount swarm.Mount) bool {
 	switch {
 	case mount.ReadOnly:
 		return false
-	case mount.WorkTree: // other paths of a project hold its source code
-		return c.workTree != nil && slices.Contains(c.workTree.DataDirs, mount.Source)
+	case mount.WorkTree:
+		return c.workTree != nil && c.workTree.holdsData(mount.Source)
 	case mount.Filesystem != "":
 		return mount.Filesystem != "tmpfs"
 	}
 	return mount.Kind == swarm.MountBind && !strings.HasSuffix(mount.Source, ".sock")
+}
+
+// holdsData tells a directory for data from one with source code: git has no files in it, or a container
+// has given it to another user, as databases do.
+func (w *workTree) holdsData(dir string) bool {
+	var own, project syscall.Stat_t
+	changedOwner := syscall.Stat(dir, &own) == nil && syscall.Stat(w.top, &project) == nil && own.Uid != project.Uid
+	return slices.Contains(w.DataDirs, dir) || changedOwner && own.Mode&syscall.S_IFMT == syscall.S_IFDIR
 }
 
 // warnOfOtherValues warns of each variable whose value differs from that of a stack which shares it, or

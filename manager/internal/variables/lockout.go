@@ -15,7 +15,7 @@ type Revision struct {
 	Running  *swarm.Stack      // what it replaces; nil if the stack is new or returns
 
 	// Data describes the data that a service finds in a mount, or returns "" if there is none.
-	Data func(service string, mount swarm.Mount) string
+	Data func(service swarm.Service, mount swarm.Mount) string
 }
 
 // Lockout returns the existing data that a new value could make inaccessible, or "" if there is none.
@@ -44,8 +44,8 @@ func (r Revision) Lockout(value string, shared bool) (data string) {
 
 func (r Revision) dataOf(services ...swarm.Service) string {
 	for _, service := range services {
-		for _, mount := range service.Task.Mounts {
-			if data := r.Data(service.Name, mount); data != "" {
+		for _, mount := range slices.Concat(service.Task.Mounts, service.Task.ImageVolumes(service.Image.Volumes)) {
+			if data := r.Data(service, mount); data != "" {
 				return data
 			}
 		}

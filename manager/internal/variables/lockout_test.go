@@ -58,7 +58,7 @@ func TestLockoutHoldsBackOnlyValuesThatDataCouldDependOn(t *testing.T) {
 		"shared password of old data":      {running: "db P=x old/", next: "db P=NEW old/", shared: true, waits: true},
 	} {
 		revision := Revision{Stack: stackOf(c.next), Running: stackOf(c.running), Contents: map[string][]byte{"secret": []byte("NEW")}}
-		revision.Data = func(_ string, mount swarm.Mount) string { return strings.TrimPrefix(mount.Source, "new/") }
+		revision.Data = func(_ swarm.Service, mount swarm.Mount) string { return strings.TrimPrefix(mount.Source, "new/") }
 		if data := revision.Lockout("NEW", c.shared); (data != "") != c.waits {
 			t.Errorf("%s: Lockout = %q", name, data)
 		}
