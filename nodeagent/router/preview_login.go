@@ -96,9 +96,7 @@ func (v *previewVisitor) continueLogin(x *exchange, query url.Values, end time.T
 		return loginRedirect(previewauth.LoginPath + "?" + next.Encode())
 	case end.IsZero() && query.Has(checkParameter):
 		return loginPage(x, http.StatusForbidden, loginText{Title: "This preview needs cookies", Text: "Allow cookies for " + x.hostName + ", and open the link again."})
-	case v.hasPassword: // after a relative redirect, the page's address would keep a password that the user put in it
-		return loginRedirect(x.originOf(x.hostName) + cmp.Or(to, "/"))
-	case !end.IsZero():
+	case !end.IsZero(), v.hasPassword:
 		return loginRedirect(cmp.Or(to, "/"))
 	case to != "" && v.Access.SignOn != "":
 		return v.signOn(x, to)

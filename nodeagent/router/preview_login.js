@@ -41,7 +41,7 @@ async function installWorker(hosts) {
 }
 
 /**
- * Passes the session on to other hosts, and then loads the application.
+ * Passes the session on to other hosts, and then loads the application without a password in its URL.
  * @param {string[]} hosts a wildcard begins with a dot
  * @param {string} done
  */
@@ -50,7 +50,8 @@ async function extend(hosts, done) {
   const reached = await Promise.all(hosts.map((host) => host[0] === "." || request(`${location.origin}${loginPath}?via=${host}&to=${workerPath}`)));
   if (reached.every(Boolean)) document.cookie = done;
   await installed;
-  location.reload();
+  if (new URL(document.URL).password) location.replace(location.origin + location.pathname + location.search + location.hash);
+  else location.reload();
 }
 
 /** @param {{search?: string[], extend?: string[], done?: string}} task */
