@@ -9,7 +9,6 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/kv"
 	"github.com/gitswarm/gitswarm/manager/store"
-	"github.com/gitswarm/gitswarm/manager/volumes"
 	"github.com/gitswarm/gitswarm/reconciler"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -93,15 +92,17 @@ func (s *Cluster) Viewer(ctx context.Context, view *store.View) func(swarm.Stack
 // precopyingTasks returns the tasks that a synced move stops when their volumes have been copied.
 func (s *Cluster) precopyingTasks(view *store.View) map[swarm.TaskID]bool {
 	var tasks map[swarm.TaskID]bool
-	for _, move := range volumes.Underway(view.MovingVolumes()) {
-		if !move.Synced {
+	for _, volume := range view.MovingVolumes() {
+		if !volume.Move.Synced {
 			continue
 		}
 		if tasks == nil {
 			tasks = make(map[swarm.TaskID]bool)
 		}
-		for _, task := range move.Affected(s.MountedOn(view, move.Node, move.Volumes)) {
-			tasks[task.ID] = true
+		for _, task := range s.MountedOn(view, volume.Node, []swarm.VolumeID{volume.ID}) {
+			if slots := volume.Move.Slots; slots == "" || slots.Has(task.Slot) {
+				tasks[task.ID] = true
+			}
 		}
 	}
 	return tasks
