@@ -252,7 +252,7 @@ func TestPreviewKnowsItsAddressesAndCommit(t *testing.T) {
 		"front/preview.yaml": "services: {web: {environment: {SELF: $GITSWARM_PREVIEW_URL, API: '${GITSWARM_PREVIEW_URL_REST_API:?}', AT: $GITSWARM_PREVIEW_COMMIT}}}\n",
 		"api/compose.yaml":   named("rest-api", web("1", routed("api.test"))),
 	}, "front", "api")
-	s.deploy(fileSet{"front/compose.yaml": front("2"), "api/README.md": "text"}, control.PreviewOrder{}, "api", "front")
+	s.deploy(fileSet{"front/compose.yaml": front("2")}, control.PreviewOrder{}, "api", "front")
 	s.wantEnv("pr-1-front", "web", fileSet{
 		"SITE": "pr-1.shop.example.org", "SELF": "https://pr-1.shop.example.org", "API": "https://pr-1.api.test", "AT": s.head,
 	})

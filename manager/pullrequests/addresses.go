@@ -78,11 +78,23 @@ func (a *applier) addresses(own *member) (all []address) {
 func addressVariables(addresses []address) map[string]string {
 	variables := map[string]string{}
 	for _, a := range slices.Backward(addresses) {
-		for _, suffix := range []string{"", "_" + notInVariable.ReplaceAllString(strings.ToUpper(a.service), "_")} {
+		for _, suffix := range []string{"", suffixOf(a.service)} {
 			variables[urlVariable+suffix], variables[hostVariable+suffix] = a.scheme+"://"+a.Preview, a.Preview
 		}
 	}
 	return variables
+}
+
+func suffixOf(service string) string {
+	return "_" + notInVariable.ReplaceAllString(strings.ToUpper(service), "_")
+}
+
+// usesAddressOf reports whether a member's files have a variable for a service of another stack.
+func (m *member) usesAddressOf(other swarm.Service) bool {
+	_, url := m.addresses[urlVariable+suffixOf(other.Name)]
+	_, host := m.addresses[hostVariable+suffixOf(other.Name)]
+	own, _ := m.loaded.Stack.Service(other.Name)
+	return (url || host) && len(other.Routes) > 0 && len(own.Routes) == 0
 }
 
 // withProductionHosts undoes the effect of a host variable on a stack's routes, which are translated next.

@@ -33,7 +33,8 @@ func (a *applier) addDependencies(ctx context.Context) error {
 	return nil
 }
 
-// dependencies returns the stacks that a member deploys after, shares a domain with, or reaches over a network.
+// dependencies returns the stacks that a member deploys after, shares a domain with, or reaches by their
+// URL or over a network.
 func (a *applier) dependencies(m *member) []swarm.StackName {
 	needed := a.deploysAfter(m)
 	if m.loaded == nil {
@@ -42,7 +43,8 @@ func (a *applier) dependencies(m *member) []swarm.StackName {
 	others := slices.DeleteFunc(slices.Sorted(maps.Keys(a.deployed)), func(name swarm.StackName) bool { return name == m.Stack })
 	hosts := hostsOf(&m.loaded.Stack)
 	for _, name := range others {
-		if slices.ContainsFunc(hostsOf(a.deployed[name]), func(host string) bool { return slices.Contains(hosts, host) }) {
+		sharesDomain := slices.ContainsFunc(hostsOf(a.deployed[name]), func(host string) bool { return slices.Contains(hosts, host) })
+		if sharesDomain || slices.ContainsFunc(a.deployed[name].Services, m.usesAddressOf) {
 			needed = append(needed, name)
 		}
 	}

@@ -34,15 +34,15 @@ func (a *applier) rendering(m *member, addresses map[string]string) (Rendering, 
 // inspect loads a member without converting it. The preview's addresses follow from the result, so a stack
 // that cannot be loaded without them gets placeholders.
 func (a *applier) inspect(ctx context.Context, m *member) error {
-	placeholders := map[string]string{}
+	m.addresses = map[string]string{}
 	for range maxInspections {
-		rendering, files := a.rendering(m, placeholders)
+		rendering, files := a.rendering(m, m.addresses)
 		rendering.Inspect = func(loaded compose.Loaded) { m.loaded = &loaded }
 		if _, err := a.Stacks.Render(ctx, rendering); err != nil {
 			return err
 		}
-		known := len(placeholders)
-		if maps.Copy(placeholders, files.placeholders); m.loaded != nil || len(placeholders) == known {
+		known := len(m.addresses)
+		if maps.Copy(m.addresses, files.placeholders); m.loaded != nil || len(m.addresses) == known {
 			break
 		}
 	}

@@ -25,6 +25,7 @@ type member struct {
 	found     gitsync.Found     // as the commit has it
 	variables map[string]string // of --var
 	loaded    *compose.Loaded   // before its conversion; nil if it does not load
+	addresses map[string]string // has the address variables that its files use
 	neededBy  swarm.StackName   // set if it is only a dependency of that stack
 }
 
