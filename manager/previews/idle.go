@@ -56,7 +56,8 @@ func (w *Watch) Due(stacks []swarm.StackRecord, routed, busy func(swarm.StackNam
 // isStable reports whether a stack has converged and is neither failed nor suspended.
 func isStable(r swarm.StackRecord) bool {
 	converged := r.Rollout.Phase == swarm.PhaseHealthy || r.Rollout.Phase == swarm.PhaseRolledBack
-	return converged && !r.Frozen() && r.Rollout.To.Content == r.Accepted.Content
+	serves := r.Told == "" || r.Told == string(swarm.PhaseHealthy) // stopping it would hide its errors
+	return converged && serves && !r.Frozen() && r.Rollout.To.Content == r.Accepted.Content
 }
 
 // Stops reports whether a preview that Due returned should be stopped. The idleFor argument is the

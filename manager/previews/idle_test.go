@@ -30,9 +30,12 @@ func TestIdlePreviewIsStopped(t *testing.T) {
 400m  fail           = nothing
 460m  -              = nothing
 461m  heal           = nothing
-519m  -              = nothing
-520m  never          = nothing
-600m  -              = nothing
+500m  errors         = nothing
+560m  -              = nothing
+561m  heal           = nothing
+619m  -              = nothing
+620m  never          = nothing
+700m  -              = nothing
 `
 	shop := swarm.StackRecord{Name: "pr-42-shop", Rollout: swarm.Rollout{Phase: swarm.PhaseHealthy}, Preview: &swarm.Preview{Name: "pr-42", IdleAfter: time.Hour}}
 	worker := shop
@@ -59,8 +62,10 @@ func TestIdlePreviewIsStopped(t *testing.T) {
 			shop.Version++
 		case "fail":
 			shop.Rollout.Phase = swarm.PhaseFailed
+		case "errors":
+			shop.Told = "degraded"
 		case "heal":
-			shop.Rollout.Phase = swarm.PhaseHealthy
+			shop.Rollout.Phase, shop.Told = swarm.PhaseHealthy, "healthy"
 		case "never":
 			shop.Preview = &swarm.Preview{Name: "pr-42"}
 			worker.Preview = shop.Preview
