@@ -9,10 +9,10 @@ import (
 
 // group returns the quorum group of a container as STACK/NAME, or "".
 func (c container) group() string {
-	switch name := c.env["QUORUM"]; name {
-	case "":
+	switch name := c.env["QUORUM"]; {
+	case name == "", c.preview() != "": // a preview has one replica
 		return ""
-	case "true":
+	case name == "true":
 		return c.service()
 	default:
 		return c.stack() + "/" + name

@@ -24,6 +24,7 @@ func (w *world) check(c *command) {
 	w.checkSpread()
 	w.checkDomains()
 	w.checkOutcomes()
+	w.checkPreviews()
 	w.overlap, w.hurried, w.reviewed = nil, nil, w.pendingPlan()
 	w.checkData()
 	if w.sites != nil {

@@ -24,7 +24,8 @@ type cluster interface {
 	// leader waits until the managers have a leader, and returns its node.
 	leader() string
 	// request asks a node's reverse proxy for a domain, and returns the service that responded.
-	request(node, domain string) (service string, err error)
+	// The password is that of a preview, or "".
+	request(node, domain, password string) (service string, err error)
 	// containers lists what runs, without asking gitswarm.
 	containers() []container
 	// starts returns what ran at the moment of each container's start since the last call.
@@ -37,6 +38,8 @@ type cluster interface {
 	push(image, tag, version string)
 	// hostDirs returns the directories that the nodes see as hostDir.
 	hostDirs() []string
+	// volumeDirs returns the volumes on a node's disk whose stacks match a pattern.
+	volumeDirs(node, stacks string) []string
 	// restartDaemon stops a node's daemon cleanly, and starts it again after a pause.
 	restartDaemon(node string, pause time.Duration)
 	// powerOff stops a machine that has left the cluster.
@@ -86,6 +89,7 @@ type container struct {
 	secret     string // the content of the secret api_key
 	privileged bool
 	oneOff     bool
+	networks   []string // only in the simulation
 
 	volume string // what is mounted at /data: STACK/NAME, or a path on the host
 	dir    string // where the test reaches it

@@ -92,13 +92,24 @@ func (w *world) run(in invocation) *command {
 	if c.is("approve") && w.last.is("rollback") && w.last.wasRefused() && strings.Contains(w.last.text(), c.target()) {
 		w.label = "rollback" // which the approval carries out
 	}
-	c.result = w.cluster.gitswarm(c.invocation)
+	if run := func() { c.result = w.cluster.gitswarm(c.invocation) }; c.is("preview ls", "preview inspect", "preview share") {
+		w.checkReading(run)
+	} else {
+		run()
+	}
 	w.logf("  gitswarm %s: exit %d\n%s", strings.Join(c.args, " "), c.exit, indent(c.text()))
 	w.checkSecrecy(c.args, c.text())
 	if c.is("plan") && c.has("--without") {
 		w.checkPrediction(c)
 	}
+	if c.is("var get") && w.previews != nil {
+		w.checkValueRead(c)
+	}
 	if slices.Contains(readOnly, c.name) {
+		return c
+	}
+	if w.isPreviewStep() || c.has("--preview") {
+		w.previewCommand(c)
 		return c
 	}
 	if c.has("--wait") && c.exit == 0 && !c.is("stop") {
@@ -210,7 +221,7 @@ func (w *world) production() string {
 
 var (
 	suggested   = regexp.MustCompile("`gitswarm ([^`]+)`|(?:→|run:) gitswarm ([^\n;,(`]+)")
-	placeholder = regexp.MustCompile(`\b[A-Z]{3,}\b|…|['"]`)
+	placeholder = regexp.MustCompile(`\b[A-Z]{3,}\b|…|['"]|` + generatedName + "`") // the last asks for an earlier value
 )
 
 // suggestion returns the first complete command that a message suggests.

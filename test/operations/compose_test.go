@@ -13,15 +13,25 @@ const hostDir = "/mnt"
 // suffix is empty in production. Names that must differ between environments contain it.
 const suffix = "${SUFFIX:-}"
 
-// files renders a repository.
+// files renders a repository that production may deploy.
 func (w *world) files(r repository) map[string]string {
+	w.noteNames(r)
+	return w.render(r)
+}
+
+func (w *world) noteNames(r repository) {
+	for name, s := range r.services() {
+		w.names[s["id"]] = append(w.names[s["id"]], name)
+	}
+}
+
+func (w *world) render(r repository) map[string]string {
 	files := map[string]string{}
 	for name, st := range r.stacks {
-		files[name+"/compose.yaml"] = w.compose(name, st)
+		files[name+"/compose.yaml"] = w.compose(name, st, r.generates)
 		override := ""
 		for _, serviceName := range sortedKeys(st.services) {
 			s := st.services[serviceName]
-			w.names[s["id"]] = append(w.names[s["id"]], name+"/"+serviceName)
 			if s.has("override") {
 				override += fmt.Sprintf("  %s: {ports: [\"${PORTS:-2}%s:80\"]}\n", serviceName, s["override"])
 			}
@@ -38,6 +48,9 @@ func (w *world) files(r repository) map[string]string {
 		if override != "" {
 			files[name+"/compose.override.yaml"] = "services:\n" + override
 		}
+		if text := previewOverride(st); text != "" {
+			files[name+"/preview.yaml"] = text
+		}
 		if r.invalid == name {
 			files[name+"/compose.yaml"] += "}\n"
 		}
@@ -52,6 +65,9 @@ func (w *world) files(r repository) map[string]string {
 	}
 	if w.forge != nil {
 		files["gitswarm.yaml"] += forgeSetting
+	}
+	if w.previews != nil {
+		files["gitswarm.yaml"] += previewSetting
 	}
 	if r.readme != "" {
 		files["README.md"] = r.readme
@@ -82,7 +98,7 @@ func environments(r repository) string {
 type object = map[string]any
 
 // compose renders a stack. The variables SERVICE and IDENTITY identify the containers of each service.
-func (w *world) compose(name string, st stack) string {
+func (w *world) compose(name string, st stack, generates bool) string {
 	top := map[string]object{"volumes": {}, "secrets": {}, "networks": {}, "x-gitswarm": {}}
 	if st.was != "" {
 		top["x-gitswarm"]["was"] = st.was + suffix
@@ -92,6 +108,13 @@ func (w *world) compose(name string, st stack) string {
 		s := st.services[serviceName]
 		keys := serviceKeys(name, serviceName, s, top)
 		keys["volumes"] = mounts(st, s, top["volumes"])
+		if generates {
+			top["x-gitswarm"]["generate"] = object{generatedName: object{}}
+			keys["environment"].(object)[generatedName] = "${" + generatedName + "}"
+		}
+		if w.previews != nil {
+			previewKeys(s, keys["environment"].(object))
+		}
 		if shared := sharedVolume(st, s); shared != "" {
 			keys["environment"].(object)["SHARED"] = shared
 		}

@@ -24,9 +24,9 @@ func list(text string) []string { return regexp.MustCompile(`,\s+`).Split(text, 
 // readOnly are the commands that change nothing, and those that only group others.
 var readOnly = list(`backup, stack, stack ls,
 	backup target, backup target key, backup target ls, cert ls, cert root, cluster inspect, context, context ls, doctor,
-	var, var ls, events, stack history, image ls, image outdated, inspect, kv, kv export, kv get, kv ls, kv session ls, logs,
+	var, var get, var ls, events, stack history, image ls, image outdated, inspect, kv, kv export, kv get, kv ls, kv session ls, logs,
 	network, network check, network inspect, network ls, node, node inspect, node ls, node ps, notify ls, plan, policy ls, policy test,
-	port-forward, preview, preview ls, ps, registry, registry ls, route check, route ls, secret, secret ls, secret public-key,
+	port-forward, preview, preview inspect, preview ls, ps, registry, registry ls, route check, route ls, secret, secret ls, secret public-key,
 	secret recipient, source, source inspect, source ls, stats, status, user ls, ui, validate, version, backup ls,
 	backup download, volume inspect, volume ls`)
 
@@ -40,16 +40,15 @@ var excluded = map[string]string{
 	"daemon clear, cluster upgrade, cluster unlock, cluster unlock-key":              "it clears, replaces or unlocks a whole manager: see test/e2e and test/upgrade",
 	"node promote, node demote":                                                      "the test's clusters keep their managers: see test/sim and test/chaos",
 	"node add, node reboot, node replace, import compose, import move, import swarm": "it needs an SSH server or a Docker engine",
-	"backup target rm":                                                                     "the checks of a recovery need the target",
-	"cert retry, cert rm, cert set":                                                        "it changes only certificates, and the test's domains use plain HTTP",
-	"notify add, notify rm, notify test, source webhook":                                   "it changes only how other systems are called or call in",
-	"registry login, registry logout, registry set":                                        "the test's registry needs no credentials or settings",
-	"image push, image rm, image signing-key":                                              "the test's images come from a registry or a build, and none is pushed or signed",
-	"preview apply, preview extend, preview rm":                                            "a preview is a separate stack with its own data, and the model has no pull requests",
-	"kv import, kv session rm":                                                             "it changes only keys, as kv set does, and no container of the test holds a session",
+	"backup target rm":                                   "the checks of a recovery need the target",
+	"cert retry, cert rm, cert set":                      "it changes only certificates, and the test's domains use plain HTTP",
+	"notify add, notify rm, notify test, source webhook": "it changes only how other systems are called or call in",
+	"registry login, registry logout, registry set":      "the test's registry needs no credentials or settings",
+	"image push, image rm, image signing-key":            "the test's images come from a registry or a build, and none is pushed or signed",
+	"kv import, kv session rm":                           "it changes only keys, as kv set does, and no container of the test holds a session",
 	"node join-token manager, node join-token worker, user trust domain, user trust email": "it changes only who may connect",
 	"user trust forgejo, user trust github, user trust gitlab":                             "it changes only who may connect",
-	"user trust group":                                                                     "it changes only who may connect",
+	"user trust group": "it changes only who may connect",
 }
 
 func TestEveryCommandIsGeneratedOrExcluded(t *testing.T) {
@@ -58,7 +57,7 @@ func TestEveryCommandIsGeneratedOrExcluded(t *testing.T) {
 		classified = append(classified, list(names)...)
 	}
 	var generated []string
-	for _, op := range slices.Concat(operations, offsiteOperations) {
+	for _, op := range slices.Concat(operations, offsiteOperations, previewOperations) {
 		for _, args := range op.commands() {
 			name, _ := splitCommand(args)
 			generated = append(generated, name)

@@ -55,7 +55,7 @@ func (v *visitor) visit(c cluster, node string) {
 		if v.failures[domain] != nil {
 			continue
 		}
-		_, err := c.request(node, domain)
+		_, err := c.request(node, domain, "")
 		// While the old replicas serve, the new ones get a share of the requests, by which they are judged.
 		if response, _ := errors.AsType[serverError](err); err != nil && !response.partial {
 			v.failures[domain] = fmt.Errorf("at %s on %s: %w", time.Now().Format("04:05.0"), node, err)
@@ -85,9 +85,11 @@ func (r repository) moveDomain(domain string, to service) {
 }
 
 // answer returns the service that answers for a domain on all nodes.
-func (w *world) answer(domain string) (service string, err error) {
+func (w *world) answer(domain string) (service string, err error) { return w.answerWith(domain, "") }
+
+func (w *world) answerWith(domain, password string) (service string, err error) {
 	for _, node := range w.nodes {
-		got, err := w.cluster.request(node, domain)
+		got, err := w.cluster.request(node, domain, password)
 		if err != nil {
 			return "", fmt.Errorf("%s: %w", node, err)
 		}
@@ -134,7 +136,7 @@ func (w *world) checkRequests(domain, service string) {
 		s := o.service(receiver)
 		return o.stack(stackOf(receiver)).Stopped != nil || s.Scaled && s.Replicas.Of == 0
 	}
-	if w.applies("requests", skipIf(!slices.Contains(rollingSteps, w.label), "the step is not a rolling update"),
+	if w.applies("requests", skipIf(!slices.Contains(rollingSteps, w.label) && !w.isPreviewStep(), "the step is not a rolling update"),
 		skipIf(w.withdrawn[domain], "a commit removed the domain"), w.before.skipUnlessAtRest(stackOf(service)),
 		skipIf(switchedOff(w.before), "the user stopped the receiver"),
 		skipIf(w.overlap != nil, "another command ran meanwhile"), w.skipUnlessPlaceable(),

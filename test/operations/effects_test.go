@@ -58,6 +58,9 @@ var followUps = map[string]func(*world, *command){
 // storeVariables records that a stack's variables may have changed.
 func storeVariables(w *world, c *command) {
 	stack := c.stack()
+	if c.has("--generate") && w.previews != nil {
+		w.previews.regenerated = true
+	}
 	if c.is("down") {
 		stack = filepath.Base(c.dir)
 	}

@@ -4,16 +4,24 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync"
 )
 
-// forge stores commit statuses as Gitea does: the newest one for each commit and context.
+// forge stores commit statuses as Gitea does: the newest one for each commit and context. It also
+// has pull requests and their comments.
 type forge struct {
 	*http.ServeMux
 	url string // of the repository
 
-	mu       sync.Mutex
-	statuses map[string]map[string]commitStatus
+	mu        sync.Mutex
+	statuses  map[string]map[string]commitStatus
+	pulls     map[int]forgePull
+	comments  []comment
+	published []string // see takePublished
+	successes []success
+
+	containers func() []container
 }
 
 type commitStatus struct {
@@ -25,13 +33,19 @@ type commitStatus struct {
 
 const (
 	forgePath    = "/team/stacks.git"
+	forgeAPI     = "/api/v1/repos/team/stacks"
 	forgeSetting = "commit_status: {forge: gitea, token: forge-token}\n"
 )
 
-func newForge() *forge {
-	f := &forge{ServeMux: http.NewServeMux(), statuses: map[string]map[string]commitStatus{}}
-	f.HandleFunc("POST /api/v1/repos/team/stacks/statuses/{commit}", f.setStatus)
-	f.HandleFunc("GET /api/v1/repos/team/stacks/commits/{commit}/status", func(w http.ResponseWriter, r *http.Request) {
+func newForge(containers func() []container) *forge {
+	f := &forge{
+		ServeMux: http.NewServeMux(), statuses: map[string]map[string]commitStatus{}, pulls: map[int]forgePull{},
+		containers: containers,
+	}
+	f.servePulls()
+	f.handle("GET", "", func(int, string) any { return object{"private": false} })
+	f.HandleFunc("POST "+forgeAPI+"/statuses/{commit}", f.setStatus)
+	f.HandleFunc("GET "+forgeAPI+"/commits/{commit}/status", func(w http.ResponseWriter, r *http.Request) {
 		json.NewEncoder(w).Encode(object{"statuses": f.statusesOf(r.PathValue("commit"))})
 	})
 	return f
@@ -50,6 +64,10 @@ func (f *forge) setStatus(w http.ResponseWriter, r *http.Request) {
 		f.statuses[commit] = map[string]commitStatus{}
 	}
 	f.statuses[commit][posted.Context] = posted
+	f.published = append(f.published, posted.Description+" "+posted.TargetURL)
+	if strings.HasPrefix(posted.Context, previewContext) && posted.saysDeployed() {
+		f.successes = append(f.successes, success{commit, previewName.FindString(posted.Description), f.containers()})
+	}
 	w.WriteHeader(http.StatusCreated)
 	json.NewEncoder(w).Encode(posted)
 }
@@ -63,9 +81,19 @@ func (f *forge) statusesOf(commit string) (list []commitStatus) {
 	return list
 }
 
-// states reports which kinds of status a commit has. Each source posts its own.
+func (f *forge) takeSuccesses() (list []success) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	list, f.successes = f.successes, nil
+	return list
+}
+
+// states reports which kinds of status a commit's deployment has. Each source posts its own.
 func (f *forge) states(commit string) (green, pending, red bool) {
 	for _, s := range f.statusesOf(commit) {
+		if strings.HasPrefix(s.Context, previewContext) {
+			continue
+		}
 		switch s.State {
 		case "success":
 			green = true

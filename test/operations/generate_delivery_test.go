@@ -68,8 +68,11 @@ func header(seed uint64, isReal bool) string {
 	if len(nodes) >= 3 && seed%5 == 0 {
 		text += " managers"
 	}
-	if seed%3 != 0 {
+	if seed%3 != 0 || *previewsFlag {
 		text += " forge"
+	}
+	if hasForge(text) && seed%11 > 5 || *previewsFlag {
+		text += " previews"
 	}
 	return text
 }
@@ -105,11 +108,11 @@ func (g *generator) chooseDelivery() {
 
 // addSite adds a service with a domain to the first commit.
 func (g *generator) addSite() {
-	if g.forge == nil || !g.chance(70) {
+	if g.forge == nil || !g.chance(70) && g.previews == nil {
 		return
 	}
 	line := "edit add {shop|site}/app{n} web domain=www"
-	for _, feature := range []string{"mode", "pre_start", "build", "canary"} {
+	for _, feature := range []string{"mode", "pre_start", "build", "canary", "stamped", "tuned"} {
 		if slices.Contains(g.features, feature) && g.chance(50) {
 			line += " " + g.attribute(feature, "")
 		}

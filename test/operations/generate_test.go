@@ -165,6 +165,8 @@ func clusterSize(seed uint64, isReal bool) string {
 		return "nodes 3"
 	case *replicasFlag:
 		return []string{"nodes 1", "nodes 3", "nodes 4", "nodes 3", "nodes 4", "nodes 3", "nodes 2"}[seed%7]
+	case *previewsFlag && isReal:
+		return []string{"nodes 1", "nodes 3"}[seed%2]
 	case !isReal && seed%4 == 3:
 		return "nodes 4"
 	case isReal && (*recoveryFlag || seed%8 == 3 || seed%8 == 6):
@@ -181,7 +183,9 @@ func generate(w *world, seed uint64, steps int) {
 	g.chooseSubset()
 	g.chooseReplicas()
 	g.chooseDelivery()
+	g.choosePreviews()
 	g.begin()
+	g.openFirstPull()
 	disasters := g.planDisasters(steps)
 	for ; steps >= 0 && !w.done(); steps-- {
 		for _, event := range disasters[steps] {
@@ -307,7 +311,8 @@ var variable = regexp.MustCompile(`\{[^}]+\}`)
 // play runs the steps of a template, unless the world lacks something that they need.
 func (g *generator) play(template string) bool {
 	g.n++
-	possible, chosen := true, map[string]string{}
+	possible, chosen, tree := true, map[string]string{}, g.tree
+	template, g.tree = g.inPull(template)
 	text := variable.ReplaceAllStringFunc(template, func(choices string) string {
 		value := cmp.Or(chosen[choices], g.value(g.pick(strings.Split(strings.Trim(choices, "{=}"), "|"))))
 		if strings.HasPrefix(choices, "{=") {
@@ -316,6 +321,7 @@ func (g *generator) play(template string) bool {
 		possible = possible && value != ""
 		return value
 	})
+	g.tree = tree
 	for line := range strings.SplitSeq(text, "\n") {
 		if !possible || g.done() {
 			break
@@ -386,6 +392,8 @@ func (g *generator) value(kind string) string {
 		list = g.fromServices(kind)
 	case "replicated", "member", "copy", "move", "member-volume", "crowded":
 		list = g.fromReplicas(kind)
+	case "preview", "preview-stack", "closed-pull", "released-in-preview", "built":
+		list = g.fromPreviews(kind)
 	default:
 		return kind
 	}
@@ -421,7 +429,7 @@ func (g *generator) newService(stack, image string) string {
 	g.n++
 	name := fmt.Sprint(image, g.n)
 	text := stack + "/" + name
-	for _, feature := range slices.Concat(features[""], features[image], localFeatures[""], localFeatures[image]) {
+	for _, feature := range slices.Concat(features[""], features[image], localFeatures[""], localFeatures[image], previewFeatures) {
 		if slices.Contains(g.features, feature) && g.chance(60) {
 			text += " " + g.attribute(feature, name)
 		}

@@ -31,9 +31,12 @@ func (r bareRepo) head() string {
 	return strings.TrimSpace(string(id))
 }
 
-func (r bareRepo) setBranch(branch, commit string) {
+func (r bareRepo) setBranch(branch, commit string) { r.setRef("refs/heads/"+branch, commit) }
+
+func (r bareRepo) setRef(ref, commit string) {
+	must(os.MkdirAll(filepath.Dir(filepath.Join(string(r), ref)), 0o755))
 	writeFile(filepath.Join(string(r), "next"), commit+"\n")
-	must(os.Rename(filepath.Join(string(r), "next"), filepath.Join(string(r), "refs", "heads", branch)))
+	must(os.Rename(filepath.Join(string(r), "next"), filepath.Join(string(r), ref)))
 }
 
 // commit stores a commit, and moves no branch.

@@ -24,6 +24,7 @@ var (
 	stepsFlag     = flag.Int("steps", 12, "operations in a sequence")
 	recoveryFlag  = flag.Bool("recovery", false, "lose and restore the site in every sequence of TestReal")
 	replicasFlag  = flag.Bool("replicas", false, "deploy replicated services and quorum groups in every sequence")
+	previewsFlag  = flag.Bool("previews", false, "open pull requests with previews in every sequence")
 	scriptFlag    = flag.String("script", "", "run the scripts that match this pattern instead of seeds")
 	shrinkFlag    = flag.Int("shrink", 80, "how many shorter scripts to try for each kind of failure")
 	jobsFlag      = flag.Int("jobs", 3, "sequences that run at once")

@@ -72,7 +72,9 @@ func (w *world) hurry(delay string, words []string) {
 	}
 	w.hurrying = true
 	w.act(words)
-	w.hurrying = false
+	if w.hurrying = false; w.previews != nil && !w.isPreviewStep() {
+		w.previews.productionHurried = true
+	}
 	time.Sleep(pause)
 	w.observe()
 	w.log.WriteString(w.summary())

@@ -186,7 +186,7 @@ func socketOf(h *lab.Host) func(context.Context) (net.Conn, error) {
 func (c *realCluster) serveForge(w *world) (stop func()) {
 	git, err := exec.LookPath("git")
 	must(err)
-	f := newForge()
+	f := newForge(c.containers)
 	f.Handle(forgePath+"/", &cgi.Handler{
 		Path: git, Args: []string{"-c", "uploadpack.allowAnySHA1InWant=true", "http-backend"}, Root: filepath.Dir(forgePath),
 		Env: []string{"GIT_PROJECT_ROOT=" + w.dir, "GIT_HTTP_EXPORT_ALL=1"},
@@ -210,10 +210,12 @@ func (c *realCluster) leader() string {
 	return leader.Name
 }
 
-func (c *realCluster) request(node, domain string) (string, error) {
+func (c *realCluster) request(node, domain, password string) (string, error) {
 	request, err := http.NewRequest(http.MethodGet, "http://"+c.host(node).Address, nil)
 	must(err)
-	request.Host = domain
+	if request.Host = domain; password != "" {
+		request.SetBasicAuth("preview", password)
+	}
 	response, err := c.Client().Do(request)
 	if err != nil {
 		return "", err
@@ -252,6 +254,11 @@ func (c *realCluster) hostDirs() (dirs []string) {
 	for _, h := range *c.site.Load() {
 		dirs = append(dirs, h.Dir+hostDir)
 	}
+	return dirs
+}
+
+func (c *realCluster) volumeDirs(node, stacks string) []string {
+	dirs, _ := filepath.Glob(filepath.Join(c.host(node).Dir, "data", "volumes", stacks, "*"))
 	return dirs
 }
 

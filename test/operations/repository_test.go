@@ -22,6 +22,8 @@ import (
 //	web     it responds to HTTP requests, and is updated start-first
 //	domain  the first label of a web service's domain
 //	cron    a cron job accompanies it
+//	stamped it has the commit of its preview in a variable
+//	tuned   the override file for previews gives it a variable
 type service map[string]string
 
 func (s service) has(attribute string) bool { _, ok := s[attribute]; return ok }
@@ -67,12 +69,13 @@ type stack struct {
 
 // repository is the model of the user's files.
 type repository struct {
-	stacks  map[string]stack
-	listed  bool   // it has a gitswarm.yaml
-	staging bool   // each stack also runs in a second environment, with stagingSuffix
-	closed  bool   // the deployment window
-	readme  string // belongs to no stack
-	invalid string // a stack whose Compose file does not parse
+	stacks    map[string]stack
+	listed    bool   // it has a gitswarm.yaml
+	staging   bool   // each stack also runs in a second environment, with stagingSuffix
+	closed    bool   // the deployment window
+	generates bool   // each stack has a generated variable
+	readme    string // belongs to no stack
+	invalid   string // a stack whose Compose file does not parse
 }
 
 const stagingSuffix = "-staging"
@@ -139,6 +142,8 @@ func (r *repository) edit(verb, target string, words []string) {
 		r.listed, r.closed = true, target == "closed"
 	case verb == "staging":
 		r.listed, r.staging = true, target == "on"
+	case verb == "generate":
+		r.generates = target == "on"
 	case verb == "readme":
 		r.readme = target
 	case verb == "typo":

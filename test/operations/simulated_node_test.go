@@ -56,7 +56,7 @@ func newSimulatedNode(c *simulatedCluster, name string) *simulatedNode {
 		cluster: c, images: c.images, name: name, dir: filepath.Join(c.dir, name), booted: time.Now(),
 		created: map[swarm.TaskID]container{}, leases: map[swarm.TaskID]*time.Timer{},
 	}
-	n.proxy.cluster, n.proxy.failed = c, make(chan []swarm.ServiceID, 1)
+	n.proxy.cluster, n.proxy.failed, n.proxy.waiting = c, make(chan []swarm.ServiceID, 1), make(chan []swarm.StackName, 1)
 	n.Runtime = agenttest.NewRuntimeFor(100)
 	n.Behave = n.behave
 	n.volumeStore = newVolumeStore(n.dir, n.List)
@@ -117,6 +117,7 @@ func (n *simulatedNode) behave(c runtime.Container) agenttest.Behaviour {
 		k.env[name] = value
 	}
 	k.takeSlot()
+	k.networks = n.proxy.networksOf(c.ID)
 	for _, file := range c.Spec.Files {
 		if file.Name == "api_key" {
 			k.secret = string(c.Files[file.Content])

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -22,6 +23,8 @@ type simulatedProxy struct {
 	table   atomic.Pointer[router.Table]
 	network atomic.Pointer[network.Config]
 	failed  chan []swarm.ServiceID
+	waiting chan []swarm.StackName
+	active  sync.Map // time.Time by stack: the last request, or change of its idle state
 }
 
 // withoutSamples adds the method Outcomes to a proxy. It counts no requests, so releases are judged by their roots.
@@ -80,9 +83,59 @@ func (c *simulatedCluster) respond(tasks []swarm.TaskID) (working, failing []con
 func (*simulatedProxy) Listen(_, _ []netip.AddrPort) map[netip.AddrPort]string { return nil }
 
 func (p *simulatedProxy) Serve(table *router.Table) error {
+	for _, target := range table.Targets {
+		if target.Idling != p.idling(target.Service) {
+			p.active.Store(target.Service.Stack(), time.Now())
+		}
+	}
 	p.table.Store(table)
 	return nil
 }
+
+func (*simulatedProxy) Listeners() []netip.AddrPort             { return nil }
+func (*simulatedProxy) Faults() ([]string, error)               { return nil, nil }
+func (*simulatedProxy) Traffic() ([]swarm.TrafficReport, error) { return nil, nil }
+func (p *simulatedProxy) Waiting() <-chan []swarm.StackName     { return p.waiting }
+
+func (*simulatedProxy) Find(string) (swarm.FoundRoute, error) {
+	return swarm.FoundRoute{}, errors.ErrUnsupported
+}
+
+// Quiet returns the time since the last request to each stack of a preview, or 0 if it has no route.
+func (p *simulatedProxy) Quiet(stacks []swarm.StackName) ([]time.Duration, error) {
+	quiet := make([]time.Duration, len(stacks))
+	for i, stack := range stacks {
+		if last, known := p.active.Load(stack); known {
+			quiet[i] = time.Since(last.(time.Time))
+		}
+	}
+	return quiet, nil
+}
+
+func (p *simulatedProxy) idling(service swarm.ServiceID) (state swarm.Idling) {
+	if table := p.table.Load(); table != nil {
+		for _, target := range table.Targets {
+			if target.Service == service {
+				state = target.Idling
+			}
+		}
+	}
+	return state
+}
+
+func (p *simulatedProxy) networksOf(task swarm.TaskID) (networks []string) {
+	for _, endpoint := range p.network.Load().Endpoints {
+		for _, address := range endpoint.Addresses {
+			if endpoint.Task == task {
+				networks = append(networks, string(address.Network))
+			}
+		}
+	}
+	return networks
+}
+
+// wakeTimeout is how long the real proxy holds a request for a preview that was idle.
+const wakeTimeout = 30 * time.Second
 
 // route returns the service that gets a domain's requests, or "".
 func (p *simulatedProxy) route(domain string) (service swarm.ServiceID) {
@@ -108,13 +161,22 @@ func (p *simulatedProxy) backends(service swarm.ServiceID) (backends []swarm.Tas
 }
 
 // request chooses a route once, and waits for one of its backends until queueTimeout, as the real proxy does.
-func (c *simulatedCluster) request(node, domain string) (string, error) {
+// It asks for no login.
+func (c *simulatedCluster) request(node, domain, _ string) (string, error) {
 	proxy := &c.node(node).proxy
 	service := proxy.route(domain)
 	if service == "" {
 		return "", errors.New("404: no route")
 	}
-	for began := time.Now(); ; time.Sleep(queueTimeout / 2) {
+	for began, timeout := time.Now(), queueTimeout; ; time.Sleep(queueTimeout / 2) {
+		proxy.active.Store(service.Stack(), time.Now())
+		if proxy.idling(service) == swarm.IsIdle {
+			timeout = wakeTimeout
+			select {
+			case proxy.waiting <- []swarm.StackName{service.Stack()}:
+			default:
+			}
+		}
 		backends := proxy.backends(service)
 		if working, failing := c.respond(backends); len(failing) > 0 { // some visitor would reach that replica
 			select {
@@ -125,7 +187,7 @@ func (c *simulatedCluster) request(node, domain string) (string, error) {
 		} else if len(working) > 0 {
 			return working[0].service(), nil
 		}
-		if time.Since(began) >= queueTimeout {
+		if time.Since(began) >= timeout {
 			return "", fmt.Errorf("503: no backend of %s serves: %v", service, backends)
 		}
 	}

@@ -105,7 +105,8 @@ type simulatedCluster struct {
 }
 
 func newSimulatedCluster(dir, header string) *simulatedCluster {
-	c := &simulatedCluster{dir: dir, images: newImages(), forge: newForge()}
+	c := &simulatedCluster{dir: dir, images: newImages()}
+	c.forge = newForge(c.containers)
 	pushImages(c)
 	names, _ := parseHeader(header)
 	for _, name := range names {
@@ -215,6 +216,11 @@ func (c *simulatedCluster) hostDirs() (dirs []string) {
 	for _, n := range c.nodes {
 		dirs = append(dirs, n.dir+hostDir)
 	}
+	return dirs
+}
+
+func (c *simulatedCluster) volumeDirs(node, stacks string) []string {
+	dirs, _ := filepath.Glob(filepath.Join(c.node(node).dir, "volumes", stacks, "*"))
 	return dirs
 }
 

@@ -19,6 +19,9 @@ var checkNames = []string{
 	"retention", "secrecy", "secret", "spread", "status", "suggestion", "superseded", "variable", "window",
 	"working tree", "writers", "consent", "drain", "drain replacement", "restored rows", "start",
 	"cron", "domain", "errors", "errors rolled back", "forge", "history", "outcome", "requests", "scale", "wait",
+	"preview apply", "preview comment", "preview commit", "preview data", "preview isolation", "preview leftovers",
+	"preview login", "preview network", "preview reading", "preview sleep", "preview stacks", "preview state",
+	"preview status", "preview url", "preview wake", "production", "generated",
 }
 
 // An exemption is the reason why a check cannot be applied, or "".

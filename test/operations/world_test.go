@@ -32,6 +32,7 @@ type world struct {
 	managers int
 	forge    *forge // nil if the repository is a local one
 	visitor  *visitor
+	previews *previews // nil unless the repository enables them
 
 	repo       bareRepo
 	tree, git  repository            // the working tree, and what was pushed
@@ -89,7 +90,7 @@ type pace struct {
 // observation is the state of a cluster at rest.
 type observation struct {
 	status  api.Status
-	running []container
+	running []container // of production
 }
 
 // finding is a check that failed.
@@ -111,6 +112,9 @@ func newWorld(c cluster, dir, header string, p pace) *world {
 		withdrawn: map[string]bool{}, managers: managersOf(header), visitor: startVisitor(c, nil, nil),
 	}
 	w.nodes, w.local = parseHeader(header)
+	if hasPreviews(header) {
+		w.previews = newPreviews()
+	}
 	w.tree, w.git, w.previous = w.tree.clone(), w.tree.clone(), w.tree.clone()
 	w.client = newClient(c.dial)
 	w.setOutage(false)
@@ -207,15 +211,24 @@ func (w *world) act(words []string) {
 		w.restartDaemon(first, second)
 	case "rehearse", "lose-site", "restore", "return-site":
 		w.siteStep(verb, first)
+	case "pr":
+		w.pullStep(first, second, words[min(3, len(words)):])
+	case "idle":
+		w.idleStep()
+	case "visit":
+		w.visitStep()
 	case "recover":
 		w.recover()
+		w.recoverPreviews()
 	default:
 		panic("unknown step: " + verb)
 	}
 }
 
 func (w *world) moveTag(version string) {
-	w.moving = version
+	if w.moving = version; version == "bad" && w.previews != nil {
+		w.previews.movedToBad = true
+	}
 	for _, image := range imageNames {
 		w.cluster.push(image, "moving", version)
 	}
@@ -252,6 +265,9 @@ func (w *world) pushed() *push {
 		}
 	}
 	w.noteWithdrawn()
+	if w.previews != nil {
+		w.previews.noteMain(w.repo.head(), w.parents[w.repo.head()])
+	}
 	p := &push{
 		commit: w.repo.head(), from: w.previous, to: w.git, at: time.Now(), sources: w.sourceList(),
 		forced: w.label == "force-push",
@@ -334,9 +350,10 @@ func getJSON(client *http.Client, path string, into any) error {
 	return json.NewDecoder(response.Body).Decode(into)
 }
 
+// volumeList returns the volumes of production.
 func (w *world) volumeList() (list []api.Volume) {
 	w.get("/v1/volumes", &list) // fails without a cluster
-	return list
+	return slices.DeleteFunc(list, func(v api.Volume) bool { return previewName.MatchString(v.ID) })
 }
 
 // volumes lists the volumes that exist, as STACK/NAME.
@@ -350,7 +367,7 @@ func (w *world) volumes() (names []string) {
 }
 
 func (w *world) observe() error {
-	w.observation = observation{running: slices.DeleteFunc(w.cluster.containers(), func(c container) bool { return c.oneOff })}
+	w.observation = observation{running: slices.DeleteFunc(w.cluster.containers(), func(c container) bool { return c.oneOff || c.preview() != "" })}
 	return w.get("/v1/status", &w.status)
 }
 
