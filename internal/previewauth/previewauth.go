@@ -21,8 +21,10 @@ const (
 	// preview. Links that were handed out contain it, as well as TokenParameter.
 	LoginPath = "/.gitswarm/login"
 
-	TokenParameter  = "token" // a link or ticket
-	ReturnParameter = "to"    // the path and query to open after the login
+	// TokenParameter holds a link or ticket.
+	TokenParameter = "token"
+	// ReturnParameter holds the path and query to open after the login.
+	ReturnParameter = "to"
 
 	// RealmPrefix and the preview's name are the realm by which the proxy tells the login from other basic auth.
 	RealmPrefix = "preview "

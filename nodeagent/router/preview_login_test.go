@@ -7,7 +7,6 @@ import (
 	"net/http/cookiejar"
 	"net/netip"
 	"net/url"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -153,8 +152,12 @@ func TestPreviewCodeAndAccessLogGetNoCredential(t *testing.T) {
 	v.want("GET "+linkTo("removed.shop.org", "pr-1", time.Hour), "", "status 404")
 
 	records, _ := h.accessLog.drain()
-	if len(records) == 0 || slices.ContainsFunc(records, func(r AccessRecord) bool { return strings.Contains(string(r.Text), "token") }) {
-		t.Errorf("access log: %s", records)
+	var logged []byte
+	for _, record := range records {
+		logged = append(logged, record.Text...)
+	}
+	if text := string(logged); !strings.Contains(text, previewauth.LoginPath) || strings.Contains(text, "token") {
+		t.Errorf("access log: %s", text)
 	}
 }
 
