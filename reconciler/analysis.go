@@ -28,7 +28,8 @@ func (s *situation) judgesResponses(def *swarm.Service) bool {
 }
 
 // needsAnalysis reports whether the rollout replaces a version of the service that the new one
-// must be compared with.
+// must be compared with. A preview has too few visitors for that, and a canary would only keep them
+// from the commit that they came to see. Its verification judges the responses.
 func (s *situation) needsAnalysis(sv *service) bool {
 	return sv.from != nil && sv.changed() && !sv.ends && len(sv.replicas) > 0 && s.view.Record.Preview == nil &&
 		(sv.to.Canary.Weight > 0 || s.rollsBackOnErrors(sv.to))

@@ -173,6 +173,10 @@ func (s *step) succeed() {
 	}
 	to := r.To
 	s.decision.Healthy = &to
+	// A preview counts as failed while Told says so, which would otherwise outlast the commit that cures it.
+	if record := s.view.Record; record.Preview != nil && record.Told != "" && r.Why == "" {
+		s.decision.Told = string(swarm.PhaseHealthy)
+	}
 	text := to.Revision.Short() + " is healthy"
 	if r.Why != "" {
 		text += ": " + r.Why
