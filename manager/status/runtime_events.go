@@ -55,6 +55,8 @@ func (s Snapshot) NewsOf(r swarm.StackRecord, since time.Time) News {
 		return News{AskAt: s.Now.Add(failureDebounce)}
 	case reported == RuntimeHealthy && s.Now.Before(r.Stop.Started.Add(StartGrace)):
 		return News{AskAt: r.Stop.Started.Add(StartGrace)}
+	case reported == RuntimeHealthy && s.isWaking(r):
+		return News{AskAt: s.Now.Add(failureDebounce)}
 	case since.IsZero():
 		since = s.Now
 	}
@@ -67,6 +69,29 @@ func (s Snapshot) NewsOf(r swarm.StackRecord, since time.Time) News {
 		return News{Since: since, AskAt: due}
 	}
 	return News{Runtime: stack.Runtime, Text: runtimeEventText(stack)}
+}
+
+// isWaking reports whether a preview lacks replicas or responses only because its containers are new.
+// That is routine after an idle period, and reporting it would fail the pull request's commit status.
+func (s Snapshot) isWaking(r swarm.StackRecord) (waking bool) {
+	if r.Preview == nil {
+		return false
+	}
+	for _, task := range s.Tasks[r.Name] {
+		switch state, age := task.Status.State, s.Now.Sub(task.Created); {
+		case task.Run != nil:
+		case state == swarm.TaskFailed || state == swarm.TaskRejected:
+			if s.Now.Sub(task.Status.Since) < StartGrace {
+				return false
+			}
+		case state < swarm.TaskHealthy:
+			waking = waking || age < StartGrace || task.Node != "" && age < defaultProgressDeadline
+		case state.Live() && age < StartGrace: // without a health check, it may not be listening yet
+			failing, _ := s.failingRequests(task.Service, "")
+			waking = waking || failing.Root.Unavailable()
+		}
+	}
+	return waking
 }
 
 // justRestarted reports whether the stack has a task that recently replaced a failed task. Such a
