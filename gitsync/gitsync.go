@@ -135,6 +135,7 @@ func (s *Syncer) watch(ctx context.Context, source swarm.Source, credential swar
 // kept by that, until Sweep. The credential is used only for submodules that the commit
 // source.Status.Head names too.
 func (s *Syncer) Fetch(ctx context.Context, source swarm.Source, credential swarm.Credential) (*Commit, error) {
+	s.seedStore(source)
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	var first Report

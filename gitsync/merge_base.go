@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/go-git/go-git/v5/plumbing"
 
@@ -111,6 +112,9 @@ func (o *objects) contains(id plumbing.Hash) (found bool) {
 // sinceFork finds the merge base of two commits and passes it to the callback. The merge base is
 // valid only until the callback returns.
 func (s *Syncer) sinceFork(ctx context.Context, source swarm.Source, credential swarm.Credential, theirs, ours *Commit, use func(base *Commit) error) error {
+	if slices.Contains(theirs.Parents, ours.Revision.Commit()) { // as in most new pull requests
+		return use(ours)
+	}
 	from, err := s.open(source, credential)
 	if err != nil {
 		return err
