@@ -156,11 +156,20 @@ func (r *Runner) apply(ctx context.Context, order control.PreviewOrder, by strin
 	defer unlock()
 	for range maxAttempts {
 		a := &applier{Runner: r, order: order, by: by, source: source, view: r.Store.View(), now: time.Now().UTC(), shared: map[string]string{}}
-		if login, err = a.apply(ctx); !errors.Is(err, store.ErrStale) {
+		if login, err = a.apply(ctx); err == nil || !errors.Is(err, store.ErrStale) && !a.overtakenByRename() {
 			break
 		}
 	}
 	return login, err
+}
+
+// overtakenByRename reports whether a rename that waited for its build has completed since the preview was read.
+// A refusal may then be due to the outdated names.
+func (a *applier) overtakenByRename() bool {
+	return slices.ContainsFunc(a.current.Stacks, func(old swarm.StackRecord) bool {
+		now, _ := a.Store.View().Stack(old.Name)
+		return old.Transfer != nil && now.Transfer == nil && !now.Removing
+	})
 }
 
 // PreviewLogin returns the stacks and credentials of a preview. It changes nothing.
