@@ -126,7 +126,7 @@ func removeCommand(a *cli.App) *cobra.Command {
 	var request control.VariablesRequest
 	return changeCommand(a, &cobra.Command{
 		Use: "rm STACK NAME…", Aliases: []string{"unset"}, Short: "Remove variables", Args: cobra.MinimumNArgs(2),
-		Long:    "Remove stored variables. If the stack still requires one, the change is refused and the stack keeps running.\n" +
+		Long: "Remove stored variables. If the stack still requires one, the change is refused and the stack keeps running.\n" +
 			"Removing a value that overrides a generated one restores the generated value.",
 		Example: "  gitswarm var rm shop LOG_LEVEL",
 	}, &request, func(names []string) error {
