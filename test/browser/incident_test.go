@@ -120,6 +120,8 @@ func testStackTabs(v *visitor) {
 
 	open("variables")
 	v.waitFor(".rows", "STRIPE_KEY")
+	v.waitFor(".rows", "generated")
+	v.waitFor(".rows", "eu-central exposed")
 	v.do(chromedp.SetValue(chromedp.CSS("main form input"), hostileText))
 	v.click("Set variable")
 	v.waitFor(".rows", hostileText)

@@ -22,6 +22,11 @@ func Incident(ctx context.Context) *Cluster {
 	}}, 5*time.Hour)
 	c.Connect(name, "checkout.eu-central.store.example.org")
 	_, _ = manager{Cluster: c}.ChangeVariables(ctx, name, api.VariablesRequest{Set: map[string]string{"STRIPE_KEY": "", "SMTP_URL": ""}}, "cleo") // cannot fail
+	c.mu.Lock()
+	c.variables = append(c.variables,
+		api.Variable{Stack: name, Name: "DB_PASSWORD", Generated: true, Deployed: true, Changed: time.Now()},
+		api.Variable{Stack: name, Name: "REGION", Exposed: true, Public: new("eu-central"), Deployed: true, Changed: time.Now(), By: "cleo"})
+	c.mu.Unlock()
 
 	standby, nightly := swarm.StandbyPolicy{Interval: time.Minute}, swarm.Schedule{Line: "15 3 * * *"}
 	c.editContent(name, func(content *swarm.Stack) {
