@@ -30,6 +30,10 @@ type proposal struct {
 	removedContents []*swarm.Stack // of those stacks; nil for one that was never accepted
 
 	released []swarm.StackRecord // the stacks whose held removal it begins
+	dropped  []swarm.StackName   // the stacks that it removes from a preview, which no guard protects
+
+	// previewStacks is set if the candidate is one stack of a preview's request. It has all of them, as loaded.
+	previewStacks map[swarm.StackName]*swarm.Stack
 
 	// These describe a proposal from files.
 	source   swarm.Source // zero if removals need no approval

@@ -74,6 +74,9 @@ func (r *renderer) proposalOf(ctx context.Context, command store.Command, given 
 		if isLeaving(now) && !isLeaving(old) && old.Accepted.Content != "" && old.Preview == nil {
 			p.removed = append(p.removed, old)
 		}
+		if now.Removing && old.Preview != nil {
+			p.dropped = append(p.dropped, old.Name)
+		}
 		if now.Removing && waitsAfterAdmission(old) {
 			p.released = append(p.released, old)
 		}

@@ -171,6 +171,10 @@ func (r *renderer) willDeclare(ctx context.Context, p *proposal, record swarm.St
 			return slices.ContainsFunc(c.stack.Volumes, matches), nil
 		}
 	}
+	if p.previewStacks != nil && record.Preview != nil {
+		stack := p.previewStacks[name]
+		return stack != nil && slices.ContainsFunc(stack.Volumes, matches), nil
+	}
 	if isLeaving(record) || slices.ContainsFunc(p.removed, func(r swarm.StackRecord) bool { return r.Name == name }) {
 		return false, nil
 	}

@@ -15,6 +15,9 @@ import (
 
 // guardWriters keeps the services of different stacks from writing the same data.
 func (r *renderer) guardWriters(ctx context.Context, p *proposal) (err error) {
+	if p.previewStacks != nil { // they are judged together when the request is written
+		return nil
+	}
 	// A stack that was admitted before its build comes last, and only rivals that got through count.
 	for _, admitted := range []bool{false, true} {
 		cluster := r.guardedCluster(ctx, p, &err)
@@ -70,7 +73,8 @@ func (r *renderer) writersAfter(ctx context.Context, p *proposal) (future guard.
 		}
 		next, newest := revisions.Base(record).Content, record.Head.Content
 		switch {
-		case record.Removing || slices.ContainsFunc(p.removed, func(r swarm.StackRecord) bool { return r.Name == record.Name }):
+		case record.Removing, slices.Contains(p.dropped, record.Name),
+			slices.ContainsFunc(p.removed, func(r swarm.StackRecord) bool { return r.Name == record.Name }):
 			next, newest = "", ""
 		case record.Held() || record.AwaitsBuild():
 			next = newest

@@ -77,7 +77,7 @@ func (r *renderer) Render(ctx context.Context, req pullrequests.Rendering) (stor
 	for _, image := range req.Fresh {
 		r.registry.Forget(image)
 	}
-	if err := r.judge(ctx, &proposal{view: view, candidates: []*candidate{c}, rules: rules}); err != nil {
+	if err := r.judge(ctx, &proposal{view: view, candidates: []*candidate{c}, rules: rules, previewStacks: req.Stacks}); err != nil {
 		return store.AcceptStack{}, err
 	}
 	accept, _ := c.acceptance(r.now())
@@ -89,15 +89,29 @@ func (c *candidate) inPreviewWith(other swarm.StackRecord) bool {
 	return other.Preview != nil && other.Preview.Name == c.origin.Preview && other.Preview.Source == c.origin.Source
 }
 
-// keepVolumeRenames lets the converted volumes of a preview's stack take over its own earlier ones. The
+// keepVolumeRenames lets the converted volumes of a preview's stack take over earlier ones of the preview. The
 // conversion drops x-gitswarm.was, which may name a volume of production.
 func keepVolumeRenames(view *store.View, c *candidate, converted []swarm.Volume) {
-	original := previewenv.OriginalName(c.origin.Preview, c.found.Name)
 	for i, volume := range c.stack.Volumes {
-		was := swarm.ServiceID(volume.Was)
-		own := swarm.NewVolumeID(c.found.Name, was.Name())
-		if (was.Stack() == c.found.Name || was.Stack() == original) && hasData(view, ownership.Names(view.VolumeNames()).Resolve(own)) {
-			converted[i].Was = own
-		}
+		converted[i].Was = c.formerPreviewVolume(view, volume)
 	}
+}
+
+// formerPreviewVolume returns the preview's counterpart of the volume that x-gitswarm.was names. It returns ""
+// if there is no data to take over, or if the volume has data of its own.
+func (c *candidate) formerPreviewVolume(view *store.View, volume swarm.Volume) swarm.VolumeID {
+	if volume.Was == "" {
+		return ""
+	}
+	was, stack := swarm.ServiceID(volume.Was), c.found.Name
+	if was.Stack() != stack {
+		stack = previewenv.StackName(c.origin.Preview, was.Stack())
+	}
+	name, names := swarm.NewVolumeID(stack, was.Name()), ownership.Names(view.VolumeNames())
+	id, own := names.Resolve(name), names.Resolve(swarm.NewVolumeID(c.found.Name, volume.Name))
+	holder, _ := view.Stack(names.Owner(id))
+	if !c.inPreviewWith(holder) || holder.Removing || !hasData(view, id) || own != id && hasData(view, own) {
+		return ""
+	}
+	return name
 }

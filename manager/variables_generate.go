@@ -158,7 +158,7 @@ func (r *renderer) addMissingValues(ctx context.Context, c *candidate, shared sh
 // else in one that shares it. Text is empty if there is none. Giver is set only in the first case.
 func (r *renderer) existingValue(ctx context.Context, c *candidate, d generate.Declaration) (giver swarm.StackName, text string, err error) {
 	for _, giver := range c.volumeGivers() {
-		text, _, err := r.valueIn(ctx, c.generation.view, c.generation.view.Generated(c.origin.Source, giver, ""), c.origin.Source, d.Name)
+		text, _, err := r.valueIn(ctx, c.generation.view, c.generation.view.Generated(c.origin.Source, giver, c.origin.Preview), c.origin.Source, d.Name)
 		if text != "" || err != nil {
 			return giver, text, err
 		}
@@ -171,12 +171,12 @@ func (r *renderer) existingValue(ctx context.Context, c *candidate, d generate.D
 
 // volumeGivers returns the other stacks whose volumes with data a candidate takes over.
 func (c *candidate) volumeGivers() (givers []swarm.StackName) {
-	if c.preview { // its files name the volumes of production
-		return nil
-	}
 	view := c.generation.view
 	names := ownership.Names(view.VolumeNames())
 	for _, volume := range c.stack.Volumes {
+		if c.preview { // its files name the volumes of production
+			volume.Was = c.formerPreviewVolume(view, volume)
+		}
 		for _, name := range []swarm.VolumeID{swarm.NewVolumeID(c.found.Name, volume.Name), volume.Was} {
 			if id := names.Resolve(name); name != "" && !volume.External && names.Owner(id) != c.found.Name && hasData(view, id) {
 				givers = append(givers, names.Owner(id))

@@ -94,6 +94,9 @@ type Rendering struct {
 	Overrides *compose.PreviewOverrides // the override files among those of Found
 	Shared    map[string]string         // generated values; one map for all stacks of a request
 
+	// Stacks has all stacks of the request by their preview names, before their conversion.
+	Stacks map[swarm.StackName]*swarm.Stack
+
 	// Inspect, if set, receives the loaded stack instead of Make, and rendering stops there.
 	Inspect func(compose.Loaded)
 }

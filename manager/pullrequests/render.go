@@ -85,6 +85,10 @@ func (a *applier) renderMember(ctx context.Context, m *member, topology previews
 	addresses := a.addresses(m)
 	rendering, _ := a.rendering(m, addressVariables(addresses))
 	rendering.Fresh = slices.Sorted(maps.Values(a.order.Images))
+	rendering.Stacks = map[swarm.StackName]*swarm.Stack{}
+	for i, stack := range topology.Stacks {
+		rendering.Stacks[stack.Name] = &topology.Stacks[i]
+	}
 	rendering.Make = func(loaded compose.Loaded) previews.Result {
 		return previews.Render(previews.Request{
 			Name: a.order.Name, Stack: withProductionHosts(loaded.Stack, addresses), Rules: a.rules, Images: m.Images,

@@ -281,6 +281,9 @@ func (ch *change) gone(record swarm.StackRecord) {
 	for _, n := range list[swarm.AllocatedNetwork](ch.txn, tableNetworks, byIDPrefix, prefix) {
 		remove(ch.txn, tableNetworks, n)
 	}
+	if record.Preview != nil {
+		ch.handOverAwaitedVolumes(record)
+	}
 	for _, v := range ch.view().VolumesOwnedBy(record.Name) {
 		if v.Orphan.IsZero() && !v.Asked && !record.Applied.Local() { // the volumes that `down` keeps never expire
 			v.Orphan = ch.now

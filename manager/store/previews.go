@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -87,6 +88,19 @@ func (ch *change) followRenamedNetworks(preview *swarm.Preview, from, to swarm.S
 			put(ch.txn, tableEndpoints, e)
 		}
 		ch.marks.stack(stack.Name)
+	}
+}
+
+// handOverAwaitedVolumes saves the volumes of a dropped stack that another stack of its preview takes over
+// after its build or its dependencies.
+func (ch *change) handOverAwaitedVolumes(dropped swarm.StackRecord) {
+	others, _ := ch.view().PreviewEnvironment(dropped.Preview.Source, dropped.Preview.Name)
+	for _, stack := range others.Stacks {
+		for _, next := range cmp.Or(stack.Transfer, &swarm.Transfer{}).Volumes {
+			if ch.view().VolumeOwner(next.ID) == dropped.Name {
+				ch.renameVolume(next.ID, next.Name)
+			}
+		}
 	}
 }
 
