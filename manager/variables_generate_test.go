@@ -319,3 +319,27 @@ func TestPreviewWithDataNeedsADecision(t *testing.T) {
 		t.Errorf("the password is %q", got)
 	}
 }
+
+func TestValueThatStaysInUseAfterAMoveMustBeShared(t *testing.T) {
+	s := siteThatGenerates(t)
+	s.pushAndSync(fileSet{"shop/compose.yaml": web("1", generatedForData)})
+	s.healthy("shop")
+	const moved = "    volumes: [\"data:/data\"]\nvolumes: {data: {x-gitswarm: {was: shop/data}}}\n"
+	const shares = "x-gitswarm: {generate: {PASSWORD: {shared: true}}}\n"
+	for name, test := range map[string]struct {
+		giver, receiver string
+		warns           bool
+	}{
+		"unshared":    {withPassword + generates, generates, true},
+		"half-shared": {withPassword + generates, shares, true},
+		"shared":      {withPassword + shares, shares, false},
+		"unused":      {"", generates, false},
+	} {
+		commit := s.pullRequest(name, fileSet{"shop/compose.yaml": web("1", test.giver), "db/compose.yaml": web("1", withPassword+moved+test.receiver)})
+		result, err := s.manager.Plan(t.Context(), control.PlanRequest{Ref: commit})
+		must(t, err)
+		if got := fmt.Sprintf("%+v", result.Stacks); strings.Contains(got, "stack shop still uses PASSWORD") != test.warns {
+			t.Errorf("%s: got the plan %s", name, got)
+		}
+	}
+}

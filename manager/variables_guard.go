@@ -37,6 +37,7 @@ func (r *renderer) guardGenerated(ctx context.Context, p *proposal) error {
 		if err := r.warnOfOtherValues(ctx, c); err != nil {
 			return err
 		}
+		c.warnOfUnsharedValues(loaded)
 		for _, name := range r.refuseLockouts(ctx, c) {
 			undecided[name] = c.found.Name
 		}
@@ -199,6 +200,22 @@ func (r *renderer) warnOfOtherValues(ctx context.Context, c *candidate) error {
 		}
 	}
 	return nil
+}
+
+// warnOfUnsharedValues warns of each value that comes with a volume from a stack that goes on using it. Where
+// there is no volume to take over, the two stacks agree on the value only if both share it.
+func (c *candidate) warnOfUnsharedValues(loaded []*candidate) {
+	for _, added := range c.generation.added {
+		at := slices.IndexFunc(loaded, func(other *candidate) bool { return other.found.Name == added.giver })
+		differs := func(d generate.Declaration) bool {
+			return d.Name == added.Name && d.Needed && !(d.Shared && added.Shared)
+		}
+		if at >= 0 && slices.ContainsFunc(loaded[at].loaded.Generated(), differs) {
+			c.addFindings([]swarm.Finding{c.findingAt(added.Declaration, swarm.Warned,
+				"stack %s still uses %s, and would get another value in a new preview or environment; "+
+					"declare it with `{shared: true}` in both stacks", added.giver, added.Name)})
+		}
+	}
 }
 
 // prepareGenerated stores the blob of a candidate's generated variables, if they have changed.
