@@ -1,6 +1,7 @@
 package previewenv
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
@@ -40,7 +41,7 @@ type State struct {
 func (p Preview) State() (state State) {
 	for i, stack := range p.Stacks {
 		own := StateOf(stack)
-		serving := own.Serving
+		serving := cmp.Or(own.Serving, p.servingAsFormer(stack))
 		if i > 0 && serving.Commit() != state.Serving.Commit() {
 			serving = ""
 		}
@@ -50,6 +51,16 @@ func (p Preview) State() (state State) {
 		state.Serving = serving
 	}
 	return state
+}
+
+// servingAsFormer returns the revision that a stack runs under its former name while its rename waits, or "".
+func (p Preview) servingAsFormer(stack swarm.StackRecord) swarm.Revision {
+	for _, former := range p.Stacks {
+		if stack.Transfer != nil && stack.Transfer.From == former.Name {
+			return StateOf(former).Serving
+		}
+	}
+	return ""
 }
 
 // StateOf returns the state of one stack of a preview.

@@ -28,6 +28,11 @@ func TestPreviewRunsOnlyIfAllStacksServeItsCommit(t *testing.T) {
 			r.Accepted, r.Healthy, r.Rollout.To, r.Problem = old, old, old, &swarm.Problem{Kind: kind}
 		})
 	}
+	former := stack(func(r *swarm.StackRecord) { r.Head, r.Accepted, r.Healthy, r.Rollout.To = old, old, old, old })
+	renamed := swarm.StackRecord{
+		Name: "pr-1-store", Preview: former.Preview, Head: next,
+		Problem: &swarm.Problem{Kind: swarm.ProblemBuilding}, Transfer: &swarm.Transfer{From: former.Name},
+	}
 	for name, test := range map[string]struct {
 		stacks  []swarm.StackRecord
 		phase   Phase
@@ -38,6 +43,7 @@ func TestPreviewRunsOnlyIfAllStacksServeItsCommit(t *testing.T) {
 		"one of two":    {[]swarm.StackRecord{running, rolledBack, running}, Failed, ""},
 		"building":      {[]swarm.StackRecord{waitsFor(swarm.ProblemBuilding)}, Building, "aaa"},
 		"build failure": {[]swarm.StackRecord{waitsFor(swarm.ProblemBuildFailed)}, Failed, "aaa"},
+		"renamed":       {[]swarm.StackRecord{former, renamed}, Building, "aaa"},
 		"held":          {[]swarm.StackRecord{waitsFor(swarm.ProblemHeld)}, Starting, "aaa"},
 		"down later":    {[]swarm.StackRecord{stack(func(r *swarm.StackRecord) { r.Told = "down" })}, Failed, "bbb"},
 		"idle":          {[]swarm.StackRecord{stack(func(r *swarm.StackRecord) { r.Preview.Idle = time.Unix(1, 0) })}, Idle, "bbb"},
