@@ -21,8 +21,14 @@ func withPreview(view *store.View, stack swarm.StackName, parts stackParts) stac
 	}
 	assigned := assignedPreview(preview, record)
 	assigned.Access = previewAccess(view, preview)
-	for i := range parts.services {
-		if len(parts.services[i].Routes) > 0 {
+	stopped := assigned
+	stopped.Phase, stopped.Command = string(previewenv.Stopped), "gitswarm status "+string(stack)
+	for i, service := range parts.services {
+		switch replicas, scaled := record.Scale[service.ID.Name()]; {
+		case len(service.Routes) == 0:
+		case scaled && replicas == 0:
+			parts.services[i].Preview = &stopped
+		default:
 			parts.services[i].Preview = &assigned
 		}
 	}

@@ -39,6 +39,11 @@ func TestNodesLearnThePhaseOfTheStackThatAPreviewWaitsFor(t *testing.T) {
 		accept("pr-1-data", true, &swarm.Problem{Kind: swarm.ProblemBuildFailed})
 		within(t, "the node knows of the failure", sees(previewenv.Failed))
 
+		m.propose(store.Command{Operate: &store.Operate{Stack: "pr-1-shop", Scale: map[string]int{"web": 0}}})
+		within(t, "the node expects no replica of a service that is scaled to zero", func() bool {
+			return node.now().Assignment.Services[0].Preview.Phase == string(previewenv.Stopped)
+		})
+
 		older := m.joinAs("n3", previewenv.Level-1)
 		within(t, "an older node has only the route", func() bool {
 			services := older.now().Assignment.Services
