@@ -108,7 +108,7 @@ func (w *world) run(in invocation) *command {
 	if slices.Contains(readOnly, c.name) {
 		return c
 	}
-	if w.isPreviewStep() || c.has("--preview") {
+	if w.isPreviewStep() || c.has("--preview") || previewName.MatchString(c.target()) {
 		w.previewCommand(c)
 		return c
 	}

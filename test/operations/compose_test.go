@@ -84,7 +84,11 @@ func environments(r repository) string {
 	}
 	text += "    stacks:\n"
 	for _, name := range sortedKeys(r.stacks) {
-		text += fmt.Sprintf("      - {path: %s}\n", name)
+		entry := name
+		if first := r.deployedBefore(name); first != nil {
+			entry += fmt.Sprint(", after: ", first)
+		}
+		text += fmt.Sprintf("      - {path: %s}\n", entry)
 	}
 	if r.staging {
 		text += "  staging:\n    stacks:\n"

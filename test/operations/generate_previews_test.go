@@ -36,6 +36,7 @@ var previewOperations = []operation{
 	{1, withGit, "pr edit {pull} add {=other-stack}/app{n} web tag={1|bad}\npr push {pull} domain {=other-stack}/app{n} www"},
 	{1, withGit, "pr edit {pull} bump {service}\npr push {pull} set {service} tag=bad"},
 	{1, withGit, "pr push {pull} readme {n}"},
+	{2, withGit, "pr edit {pull} add {=other-stack}/app{n}\npr push {pull} after {=other-stack} {git-stack}"},
 	{2, withGit, "pr push {pull} reset"},
 	{2, withGit, "pr push {pull} mend"},
 	{3, withGit, "pr force-push {pull}"},
@@ -55,6 +56,8 @@ var previewOperations = []operation{
 
 	{2, withGit, hurry + "pr push {pull} set {service} tag={version|bad}\npr push {pull} bump {service}"},
 	{1, withGit, hurry + "pr push {pull} bump {service}\npr {force-push|close|merge} {pull}"},
+	{2, withGit, hurry + "pr push {pull} rename {git-stack} stack{n} was\npr {force-push|close} {pull}"},
+	{1, withGit, hurry + "pr push {pull} reset\npr {force-push|rebase} {pull}"},
 	{1, withGit, hurry + "pr close {pull}\npr reopen {pull}"},
 	{2, withGit, hurry + "pr push {pull} bump {service}\nrestart-daemon LEADER {1s|8s}"},
 	{1, withGit, hurry + "pr {close|rebase} {pull}\nrestart-daemon LEADER {1s|8s}"},
@@ -65,11 +68,13 @@ var previewOperations = []operation{
 	{2, withGit, applyPreview + "--image {released-in-preview}:{version|bad} --wait"},
 	{1, withGit, applyPreview + "--ttl 10s"},
 	{2, withGit, "gitswarm preview extend {preview} --ttl {5s|48h}"},
+	{2, withGit, hurry + "pr push {pull} bump {service}\n" + applyPreview + "--image {released-in-preview}:{version} --wait"},
+	{1, withGit, "gitswarm {restart|retry} {preview-stack} --wait"},
 	{2, withGit, "gitswarm preview rm {preview}"},
 	{1, withGit, "gitswarm preview share {preview}"},
 	{1, withGit, "gitswarm var set {git-stack} PASSWORD=" + previewValue + "{n} --preview"},
 
-	{1, withGit, "gitswarm source rm SOURCE\ngitswarm source add --repo REPO --yes"},
+	{1, withGit, "gitswarm source rm SOURCE"},
 	{1, withGit, "commit set {service} {tuned|tuned-}"},
 	{2, withGit, "commit add store/app{n} network={git-stack}"},
 }
@@ -106,6 +111,9 @@ func (g *generator) choosePreviews() {
 	}
 	if g.chance(40) {
 		g.step("edit generate on")
+	}
+	if g.chance(30) {
+		g.step("edit window open") // lists the stacks in gitswarm.yaml
 	}
 }
 

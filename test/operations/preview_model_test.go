@@ -143,20 +143,23 @@ func (r repository) refusesPreview(stack string) bool {
 	return len(services) == 0 || r.invalid == stack || slices.ContainsFunc(services, service.isRefusedInPreviews)
 }
 
-// addDependencies adds the stacks whose networks a preview's stacks use. Others may come along too, if they
-// have shared a network or a domain with them in production.
+// addDependencies adds the stacks whose networks a preview's stacks use, or that they are deployed after.
+// Others may come along too, if they have shared a network or a domain with them in production.
 func (w *world) addDependencies(p *preview) {
 	tree := w.treeOf(p.commit)
 	for i := 0; i < len(p.stacks); i++ {
-		for _, owner := range tree.links(p.stacks[i]) {
-			deployed := w.atRest(owner) && w.stack(owner).Sync == "synced" && w.hurried == nil
-			if deployed && !tree.refusesPreview(owner) && !slices.Contains(p.stacks, owner) {
-				p.stacks = append(p.stacks, owner)
+		owners := slices.DeleteFunc(tree.links(p.stacks[i]), func(name string) bool {
+			return !w.atRest(name) || w.stack(name).Sync != "synced" || w.previews.productionHurried
+		})
+		for _, name := range append(owners, tree.deployedBefore(p.stacks[i])...) {
+			if !tree.refusesPreview(name) && !slices.Contains(p.stacks, name) {
+				p.stacks = append(p.stacks, name)
 			}
 		}
 	}
 	reached := slices.Clone(p.stacks)
 	for i := 0; i < len(reached); i++ {
+		reached = append(reached, slices.DeleteFunc(tree.deployedBefore(reached[i]), func(name string) bool { return slices.Contains(reached, name) })...)
 		shared := func(link string) bool { return slices.Contains(tree.links(reached[i]), link) }
 		for _, commit := range w.commits {
 			for name, st := range commit.stacks {

@@ -145,13 +145,14 @@ func (w *world) treeOf(commit string) repository {
 func (w *world) merge(p *pullRequest) {
 	w.label = "commit"
 	p.edits = p.edits[:p.commits[len(p.commits)-1].edits]
-	if len(p.commits) == 2 && p.commits[0].id == w.repo.head() {
+	if len(p.commits) == 2 && p.commits[0].id == w.repo.head() && w.treeOf(p.head).after == w.git.after {
 		w.tree = w.treeOf(p.head).clone()
 		w.noteNames(w.tree)
 		w.push(p.head, nil)
 		return
 	}
 	w.tree = p.rebased(w.tree)
+	w.tree.after = w.git.after // the checks of production know no order
 	w.commit(nil)
 }
 

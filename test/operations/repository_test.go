@@ -70,12 +70,13 @@ type stack struct {
 // repository is the model of the user's files.
 type repository struct {
 	stacks    map[string]stack
-	listed    bool   // it has a gitswarm.yaml
-	staging   bool   // each stack also runs in a second environment, with stagingSuffix
-	closed    bool   // the deployment window
-	generates bool   // each stack has a generated variable
-	readme    string // belongs to no stack
-	invalid   string // a stack whose Compose file does not parse
+	listed    bool      // it has a gitswarm.yaml
+	staging   bool      // each stack also runs in a second environment, with stagingSuffix
+	closed    bool      // the deployment window
+	generates bool      // each stack has a generated variable
+	readme    string    // belongs to no stack
+	after     [2]string // the first stack is deployed after the second; only in pull requests
+	invalid   string    // a stack whose Compose file does not parse
 }
 
 const stagingSuffix = "-staging"
@@ -102,6 +103,14 @@ func (r repository) deployed() map[string]stack {
 		}
 	}
 	return all
+}
+
+// deployedBefore returns the stacks that a stack lists in after.
+func (r repository) deployedBefore(name string) []string {
+	if _, exists := r.stacks[r.after[1]]; exists && r.after[0] == name {
+		return []string{r.after[1]}
+	}
+	return nil
 }
 
 // services returns all services by STACK/NAME.
@@ -144,6 +153,8 @@ func (r *repository) edit(verb, target string, words []string) {
 		r.listed, r.staging = true, target == "on"
 	case verb == "generate":
 		r.generates = target == "on"
+	case verb == "after" && r.listed && len(words) > 0 && words[0] != target:
+		r.after = [2]string{target, words[0]}
 	case verb == "readme":
 		r.readme = target
 	case verb == "typo":
