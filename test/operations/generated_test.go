@@ -43,7 +43,8 @@ func (w *world) checkGeneratedInProduction(c container) {
 	for _, row := range c.rows() {
 		author := w.data.authors[row]
 		borrowed := stackOf(w.data.nameOf(c.volume)) != c.stack() || !w.git.services()[c.service()].ownsVolume()
-		if author.generated() != "" && w.applies("generated", w.skipIfRegenerated(), skipIf(borrowed, "the data is not the stack's own")) &&
+		moved := author.stack() != c.stack() && w.git.stacks[c.stack()].was != author.stack()
+		if author.generated() != "" && w.applies("generated", w.skipIfRegenerated(), skipIf(borrowed || moved, "the data is from another stack")) &&
 			author.generated() != c.generated() {
 			w.fail("generated", "%s has a new value for the row %s, which %s wrote", c.service(), row, author.service())
 		}
