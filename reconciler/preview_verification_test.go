@@ -8,7 +8,7 @@ import (
 )
 
 func TestPreviewWithAFailingFrontPageFailsWithinMinutes(t *testing.T) {
-	const good, bad = "web image=web:1 port=80", "web image=web:2 port=80 env=bad"
+	const good, bad = "web image=web:1 port=80", "web image=web:2 port=80 env=bad deadline=10m" // the loader sets the default
 	for name, c := range map[string]struct {
 		before, commit string
 		root           func(time.Duration) int

@@ -150,8 +150,8 @@ func (s *situation) warmUp(sv *service, unavailable bool) time.Duration {
 		return newImage(other) && other != sv && mountsVolume(other.to) && len(other.to.Routes) == 0 && other.to.Task.Health == nil
 	}
 	migrates := unavailable && slices.ContainsFunc(s.services, newImage) || s.view.Healthy != nil && slices.ContainsFunc(s.services, newDatabase)
-	// A preview has little data and someone who waits for it, so only an explicit deadline extends its warm-up.
-	patient := s.view.Record.Preview == nil || sv.want.Deadline > 0
+	// A preview has little data and someone who waits for it, so only a deadline other than the default extends its warm-up.
+	patient := s.view.Record.Preview == nil || deadline(sv) != DefaultDeadline
 	allowed := defaultWarmUp
 	switch starting := unavailable && !changesPort(sv); {
 	case !slices.ContainsFunc(s.services, func(other *service) bool { return other.changed() || other.to == nil }):
