@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -71,13 +72,13 @@ func (s *Server) certificateRoutes(to router) {
 // its routes.
 func hostValidator(view View) func(swarm.ServiceID, []swarm.Route) error {
 	cluster, _ := view.Cluster()
-	endpoints, grants, stacks := view.Endpoints(), view.Grants(), view.Stacks()
+	endpoints, grants, stacks := view.Endpoints(), view.Grants(), sync.OnceValue(view.Stacks)
 	return func(id swarm.ServiceID, wanted []swarm.Route) error {
 		var current []swarm.Route
 		if i, found := slices.BinarySearchFunc(endpoints, id, func(e swarm.Endpoint, id swarm.ServiceID) int { return cmp.Compare(e.Service, id) }); found {
 			current = endpoints[i].Routes
 		}
-		granted := slices.Concat(grants, previewenv.SharedDomains(id.Stack(), stacks))
+		granted := slices.Concat(grants, previewenv.SharedDomains(id.Stack(), stacks()))
 		_, err := claims.Hosts(id, cluster.Settings.Routes(wanted), current, endpoints, granted, overlap.Hides)
 		return err
 	}

@@ -19,6 +19,8 @@ func (l traefikView) Cluster() (swarm.Cluster, bool) {
 
 func (l traefikView) Grants() []swarm.Grant { return nil }
 
+func (l traefikView) Stacks() []swarm.StackRecord { return nil }
+
 func (l traefikView) Endpoints() []swarm.Endpoint {
 	return []swarm.Endpoint{{Service: "blog/web", Routes: exampleRoutes()}, {Service: "shop/web"}}
 }
