@@ -50,7 +50,7 @@ func TestEveryRouteHidesOtherEnvironments(t *testing.T) {
 		"port-forward": `{"target":"dns/web","port":80}`, "copy-files": `{"target":"dns/web","path":"/"}`,
 		"get-key": "?key=a", "put-keys": `{"keys":[{"key":"a"}]}`, "remove-keys": `{"key":"a"}`,
 		"apply-preview": `{"name":"x","ref":"x","source":"infra"}`, "extend-preview": "?source=infra", "remove-preview": "?source=infra",
-		"share-preview": "?source=infra", "revoke-preview-links": "?source=infra", "open-preview": `?source=infra {"url":"x"}`,
+		"inspect-preview": "?source=infra", "share-preview": "?source=infra", "revoke-preview-links": "?source=infra", "open-preview": `?source=infra {"url":"x"}`,
 	}
 	server.registerRoutes()
 	for pattern, operation := range server.operations {
