@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/manager/previews"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -98,28 +99,57 @@ func (m *member) usesAddressOf(other swarm.Service) bool {
 }
 
 // withProductionHosts undoes the effect of a host variable on a stack's routes, which are translated next.
-// A Compose file often uses one variable for both its route and the application's settings.
-func withProductionHosts(stack swarm.Stack, addresses []address) swarm.Stack {
-	var restore func(swarm.RouteRule) swarm.RouteRule
-	restore = func(rule swarm.RouteRule) swarm.RouteRule {
-		rule.Values, rule.Rules = slices.Clone(rule.Values), slices.Clone(rule.Rules)
-		for i, host := range rule.Values {
-			if at := slices.IndexFunc(addresses, func(a address) bool { return a.Preview == host }); at >= 0 && rule.Match == swarm.MatchHost {
-				rule.Values[i] = addresses[at].Production
-			}
-		}
-		for i := range rule.Rules {
-			rule.Rules[i] = restore(rule.Rules[i])
-		}
-		return rule
-	}
+// A Compose file often uses one variable for both its route and the application's settings. A host that
+// is built from one, such as api.${DOMAIN}, is taken from the member as it was loaded without the variables.
+func (m *member) withProductionHosts(loaded compose.Loaded, addresses []address) (_ swarm.Stack, warnings []swarm.Finding) {
+	stack := loaded.Stack
 	stack.Services = slices.Clone(stack.Services)
-	for i := range stack.Services {
-		routes := slices.Clone(stack.Services[i].Routes)
-		for j := range routes {
-			routes[j].Rule = restore(routes[j].Rule)
+	for i, service := range stack.Services {
+		stack.Services[i].Routes = slices.Clone(service.Routes)
+		for j, route := range service.Routes {
+			hosts, inspected := route.Rule.Hosts(), m.inspectedHosts(service.Name, j)
+			stack.Services[i].Routes[j].Rule = mapHosts(route.Rule, func(host string) string {
+				if at := slices.IndexFunc(addresses, func(a address) bool { return a.Preview == host }); at >= 0 {
+					return addresses[at].Production
+				}
+				derived := slices.ContainsFunc(addresses, func(a address) bool { return strings.Contains(host, a.Preview) })
+				at := slices.Index(hosts, host)
+				if !derived || at < 0 || len(inspected) != len(hosts) || inspected[at] == host {
+					return host
+				}
+				file, line := loaded.Place(service.Name, "x-gitswarm.http")
+				warnings = append(warnings, swarm.Finding{
+					Rule: "services." + service.Name + ".x-gitswarm.http", Class: swarm.Warned, Service: service.Name, File: file, Line: line,
+					Text: "service " + service.Name + ": the preview does not serve " + host + ", because its domains follow previews.host; " +
+						"in settings that need this service's domain, use ${" + hostVariable + suffixOf(service.Name) + "}",
+				})
+				return inspected[at]
+			})
 		}
-		stack.Services[i].Routes = routes
 	}
-	return stack
+	return stack, warnings
+}
+
+// inspectedHosts returns the hosts that a service's route has without the address variables.
+func (m *member) inspectedHosts(service string, route int) []string {
+	if m.loaded == nil {
+		return nil
+	}
+	if found, _ := m.loaded.Stack.Service(service); route < len(found.Routes) {
+		return found.Routes[route].Rule.Hosts()
+	}
+	return nil
+}
+
+func mapHosts(rule swarm.RouteRule, replace func(string) string) swarm.RouteRule {
+	rule.Values, rule.Rules = slices.Clone(rule.Values), slices.Clone(rule.Rules)
+	for i, host := range rule.Values {
+		if rule.Match == swarm.MatchHost {
+			rule.Values[i] = replace(host)
+		}
+	}
+	for i := range rule.Rules {
+		rule.Rules[i] = mapHosts(rule.Rules[i], replace)
+	}
+	return rule
 }

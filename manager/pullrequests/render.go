@@ -90,10 +90,13 @@ func (a *applier) renderMember(ctx context.Context, m *member, topology previews
 		rendering.Stacks[stack.Name] = &topology.Stacks[i]
 	}
 	rendering.Make = func(loaded compose.Loaded) previews.Result {
-		return previews.Render(previews.Request{
-			Name: a.order.Name, Stack: withProductionHosts(loaded.Stack, addresses), Rules: a.rules, Images: m.Images,
+		stack, warnings := m.withProductionHosts(loaded, addresses)
+		result := previews.Render(previews.Request{
+			Name: a.order.Name, Stack: stack, Rules: a.rules, Images: m.Images,
 			Login: htpasswdEntry(a.password), Place: loaded.Place, Topology: topology,
 		})
+		result.Warned = append(result.Warned, warnings...)
+		return result
 	}
 	return a.Stacks.Render(ctx, rendering)
 }
