@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/manager/store"
 )
 
 func TestPreviewServesItsURLVariablesIfHostsAreBuiltFromOne(t *testing.T) {
@@ -23,4 +24,17 @@ func TestPreviewServesItsURLVariablesIfHostsAreBuiltFromOne(t *testing.T) {
 	if want := "does not serve api.pr-1.shop.test"; !strings.Contains(fmt.Sprint(login.Warnings), want) {
 		t.Errorf("got the warnings %q, want %q", login.Warnings, want)
 	}
+}
+
+func TestProductionNamesThePreviewThatHasItsDomain(t *testing.T) {
+	s := newPreviewSite(t, fileSet{"shop/compose.yaml": web("1", routed("shop.test"))}, "shop")
+	s.deploy(fileSet{"shop/compose.yaml": web("2", routed("shop.test"))}, control.PreviewOrder{}, "shop")
+	s.push(fileSet{"docs/compose.yaml": web("1", routed("pr-1.shop.test"))})
+	s.until("production names the preview that has its domain", func(v *store.View) bool {
+		record, _ := v.Stack("docs")
+		return strings.Contains(record.Rollout.Why, "`gitswarm preview rm pr-1`")
+	})
+	_, err := s.runner.EndPreview(t.Context(), "", "pr-1", "ben")
+	must(t, err)
+	s.healthy("docs")
 }

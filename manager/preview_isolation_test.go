@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/gitswarm/gitswarm/internal/control"
-	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -50,11 +49,9 @@ func TestPreviewCannotTakeProductionHost(t *testing.T) {
 	s.healthy("shop")
 	commit := s.pullRequest("feature", map[string]string{"shop/compose.yaml": web("1", strings.Replace(withData, "shop.example.org", "example.org", 1))})
 	_, err := previews.ApplyPreview(t.Context(), control.PreviewOrder{Name: "shop", Ref: commit}, "ben")
-	must(t, err)
-	s.until("the preview reports the host's owner", func(v *store.View) bool {
-		record, _ := v.Stack("shop-shop")
-		return strings.Contains(record.Rollout.Why, "host shop.example.org belongs to shop/web")
-	})
+	if want := "shop.example.org in a preview, which belongs to shop/web"; err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("got %v, want %q", err, want)
+	}
 	if endpoint, _ := s.config.Store.View().Endpoint("shop-shop/web"); len(endpoint.Routes) > 0 {
 		t.Errorf("preview routes = %+v, want none", endpoint.Routes)
 	}

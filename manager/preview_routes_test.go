@@ -64,11 +64,11 @@ func TestPreviewThatBuildsTakesNoDomainOfAnotherStack(t *testing.T) {
 	s.image("1")
 	files := builtSite("next", map[string]string{"web": "pr-1.next.example.org"}) // not routed before its build
 	files["gitswarm.yaml"] = "previews: {host: \"{name}.{host}\"}\n"
-	files["shop/compose.yaml"] = web("1", "    x-gitswarm: {http: {host: pr-1.live.example.org, port: 80}}\n")
+	files["shop/compose.yaml"] = web("1", "")
 	s.push(files)
 	s.healthy("shop")
 
-	commit := s.pullRequest("feature", builtSite("blog", map[string]string{"a": "live.example.org", "b": "next.example.org", "c": "free.example.org"}))
+	commit := s.pullRequest("feature", builtSite("blog", map[string]string{"b": "next.example.org", "c": "free.example.org"}))
 	_, err := previews.ApplyPreview(t.Context(), control.PreviewOrder{Name: "pr-1", Ref: commit}, "ben")
 	must(t, err)
 	s.untilHostsOf("pr-1-blog", "pr-1.free.example.org")

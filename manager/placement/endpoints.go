@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"reflect"
@@ -200,7 +201,7 @@ func endpointFor(id swarm.ServiceID, service swarm.Service, had swarm.Endpoint, 
 	if len(given.Routes) > 0 {
 		var err error
 		if given.Routes, err = claims.Hosts(id, given.Routes, had.Routes, others(), all.view.HostGrants(id.Stack()), overlap.Hides); err != nil {
-			return given, err
+			return given, cmp.Or(heldByPreview(all.view, id.Stack(), given.Routes), err)
 		}
 	}
 	if len(service.Ports) > 0 {

@@ -44,6 +44,9 @@ func (b *builder) renameHosts(service string, route *swarm.Route) {
 		if at := slices.IndexFunc(b.hosts, func(h swarm.PreviewHost) bool { return h.Preview == renamed }); at >= 0 && b.hosts[at].Production != host {
 			b.reject(service, "x-gitswarm.http", fmt.Sprintf("%s and %s would both become %s in a preview; add {host} to `previews.host` in gitswarm.yaml", b.hosts[at].Production, host, renamed))
 		}
+		if holder, taken := b.Topology.Taken[renamed]; taken {
+			b.reject(service, "x-gitswarm.http", fmt.Sprintf("%s would become %s in a preview, which belongs to %s; choose another preview name or change `previews.host` in gitswarm.yaml", host, renamed, holder))
+		}
 		if !isValidHostName(renamed) {
 			b.reject(service, "x-gitswarm.http", fmt.Sprintf("%s would become %s in a preview, which is not a valid host name; choose a shorter name or change `previews.host` in gitswarm.yaml", host, renamed))
 		}

@@ -19,6 +19,9 @@ type Topology struct {
 	// preview.
 	Absent map[swarm.NetworkID][]string
 
+	// Taken has the service that holds each host name outside the preview. Names are in lowercase.
+	Taken map[string]swarm.ServiceID
+
 	OldManagers bool // a manager is below swarm.IngressLevel and cannot store PreviewHosts
 }
 

@@ -105,6 +105,7 @@ func (a *applier) renderMember(ctx context.Context, m *member, topology previews
 func (a *applier) topology() previews.Topology {
 	t := previews.Topology{
 		Networks: a.view.Networks(), Absent: map[swarm.NetworkID][]string{}, OldManagers: !a.Store.Speaks(swarm.IngressLevel),
+		Taken: a.takenHosts(),
 	}
 	for _, m := range a.members {
 		if m.loaded != nil {
@@ -125,6 +126,25 @@ func (a *applier) topology() previews.Topology {
 		}
 	}
 	return t
+}
+
+// takenHosts returns the host names of production and of other previews. A grant to share one does not
+// extend to previews. Those of a stack that is being removed are free soon, so the preview waits for them.
+func (a *applier) takenHosts() map[string]swarm.ServiceID {
+	taken := map[string]swarm.ServiceID{}
+	for _, record := range a.view.Stacks() {
+		if own := record.Preview != nil && record.Preview.Name == a.order.Name && record.Preview.Source == a.source.ID; own || record.Removing {
+			continue
+		}
+		for _, endpoint := range a.view.EndpointsOf(record.Name) {
+			for _, route := range endpoint.Routes {
+				for _, host := range route.Rule.Hosts() {
+					taken[strings.ToLower(host)] = endpoint.Service
+				}
+			}
+		}
+	}
+	return taken
 }
 
 // findingLine formats a finding, with its location if it has one.

@@ -1,0 +1,29 @@
+package placement
+
+import (
+	"fmt"
+
+	"github.com/gitswarm/gitswarm/manager/claims"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// heldByPreview returns an error if a preview has a host name that a stack of production needs. The usual
+// remedy is a grant, which would send production's requests to a pull request.
+func heldByPreview(view *store.View, stack swarm.StackName, routes []swarm.Route) error {
+	if record, _ := view.Stack(stack); record.Preview != nil {
+		return nil
+	}
+	for _, holder := range view.Previews() {
+		for _, endpoint := range view.EndpointsOf(holder.Name) {
+			for _, route := range endpoint.Routes {
+				for _, host := range route.Rule.Hosts() {
+					if claims.UsesDomain(routes, host) {
+						return fmt.Errorf("host %s belongs to preview %s; remove it with `gitswarm preview rm %[2]s`", host, holder.Preview.Name)
+					}
+				}
+			}
+		}
+	}
+	return nil
+}
