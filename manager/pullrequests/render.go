@@ -84,7 +84,7 @@ func (a *applier) renderMember(ctx context.Context, m *member, topology previews
 	}
 	addresses := a.addresses(m)
 	rendering, _ := a.rendering(m, addressVariables(addresses))
-	rendering.Fresh = slices.Sorted(maps.Values(a.order.Images))
+	rendering.Fresh = a.freshImages(m)
 	rendering.Stacks = map[swarm.StackName]*swarm.Stack{}
 	for i, stack := range topology.Stacks {
 		rendering.Stacks[stack.Name] = &topology.Stacks[i]
@@ -99,6 +99,21 @@ func (a *applier) renderMember(ctx context.Context, m *member, topology previews
 		return result
 	}
 	return a.Stacks.Render(ctx, rendering)
+}
+
+// freshImages returns the images whose tags are resolved again. CI moves a tag such as web:pr-42 with every
+// commit. The tags that production runs keep their digests, so that a push restarts no database.
+func (a *applier) freshImages(m *member) []string {
+	fresh := slices.Collect(maps.Values(a.order.Images))
+	if m.loaded != nil {
+		for _, service := range m.loaded.Stack.Services {
+			deployed, _ := a.deployed[m.Stack].Service(service.Name)
+			if image := service.Task.Image; service.Build == nil && image != "" && image != deployed.Task.Image {
+				fresh = append(fresh, image)
+			}
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(fresh)))
 }
 
 // topology describes the members and their surroundings, so that each can be connected to the others.
