@@ -80,13 +80,23 @@ func (s *previewLogin) onResponse(x *exchange, resp *response) {
 		return http1.EqualFold(f.Name, "Set-Cookie") && isLoginCookie(f.Value)
 	})
 	resp.Fields.Remove("NEL") // Network Error Logging would have the browser report the URLs of later logins
-	if x.visitor == nil || x.visitor.hasPassword {
-		return
+	forbidSharedCaching(resp)
+	if x.visitor != nil && !x.visitor.hasPassword {
+		s.allowCredentials(x, resp)
 	}
+}
+
+// forbidSharedCaching keeps a CDN from serving resp to visitors without a login. Shared caches know only
+// Authorization as a login, and "public" overrides even that (RFC 9111, section 3.5). Headers such as
+// CDN-Cache-Control take precedence over Cache-Control (RFC 9213, section 2.2).
+func forbidSharedCaching(resp *response) {
+	resp.Fields = slices.DeleteFunc(resp.Fields, func(f http1.Field) bool {
+		name := strings.ToLower(f.Name)
+		return strings.HasSuffix(name, "-cache-control") || name == "surrogate-control"
+	})
 	if !http1.HasToken(resp.Fields.Get("Cache-Control"), "no-store") {
-		resp.Fields.Add("Cache-Control", "private") // shared caches know only Authorization as a login (RFC 9111, section 3.5)
+		resp.Fields.Add("Cache-Control", "private")
 	}
-	s.allowCredentials(x, resp)
 }
 
 // preflight answers a CORS preflight, or returns nil. Browsers send preflights without credentials.

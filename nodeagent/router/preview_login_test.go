@@ -286,3 +286,10 @@ func TestLoginDoesNotWakeAnIdlePreview(t *testing.T) {
 		t.Errorf("woke %v", woken)
 	}
 }
+
+func TestSharedCachesMayNotStoreTheResponsesOfAPreview(t *testing.T) {
+	h := newLoginHarness(t)
+	const request = "GET https://" + shopHost + "/?Cache-Control=public&CDN-Cache-Control=max-age%3D9&Surrogate-Control=max-age%3D9"
+	h.loggedIn().want(request, "", "echo", "Cache-Control: private", "!: max-age=9")
+	h.newVisitor().want(request, evePassword, "echo", "Cache-Control: private", "!: max-age=9")
+}
