@@ -38,3 +38,16 @@ func TestProductionNamesThePreviewThatHasItsDomain(t *testing.T) {
 	must(t, err)
 	s.healthy("docs")
 }
+
+func TestUnsetPreviewVariableIsExplained(t *testing.T) {
+	typo := fileSet{"shop/compose.yaml": web("2", "    environment: {API: '${GITSWARM_PREVIEW_URL_APY}'}\n")}
+	s := newPreviewSite(t, fileSet{"shop/compose.yaml": web("1", "")}, "shop")
+	if _, err := s.apply(typo, control.PreviewOrder{}); err == nil || !strings.Contains(err.Error(), "check the service's name") {
+		t.Errorf("got %v, want advice about the service", err)
+	}
+	s.push(typo)
+	s.until("production is told that only previews have the variable", func(v *store.View) bool {
+		record, _ := v.Stack("shop")
+		return record.Problem != nil && strings.Contains(record.Problem.Text, "only previews have it")
+	})
+}

@@ -177,6 +177,12 @@ func (l *loading) importCommand(file string) string {
 
 // unsetRemedy says how to provide a variable that is not set.
 func (l *loading) unsetRemedy(name string) string {
+	if name == "GITSWARM_PREVIEW" || strings.HasPrefix(name, "GITSWARM_PREVIEW_") {
+		if l.project.PreviewOverrides == nil {
+			return "only previews have it, so move this setting to a file that previews.overrides lists"
+		}
+		return "previews have URL and HOST variables only for services with a domain, so check the service's name and its route"
+	}
 	file := inside(l.project.Dir, ".env")
 	if l.project.WorkTree != nil {
 		return "set it in " + file + ", or export it and run " + upWithVariables(name)
