@@ -9,6 +9,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/gitswarm/gitswarm/internal/util/boolean"
+	"github.com/gitswarm/gitswarm/internal/util/fsutil/textfile"
 	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/internal/util/yamlnode"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -140,7 +141,7 @@ func (r *listingParser) mapping(node *yaml.Node, field string, keys map[string]f
 
 func (r *listingParser) anyMapping(node *yaml.Node, field string, fn func(key string, value *yaml.Node)) {
 	if node = yamlnode.Resolve(node); node.Kind != yaml.MappingNode {
-		r.reject(node.Line, field, "%s must be a mapping", field)
+		r.rejectKind(node, field, "a mapping")
 		return
 	}
 	seen := map[string]bool{}
@@ -160,7 +161,7 @@ func (r *listingParser) anyMapping(node *yaml.Node, field string, fn func(key st
 
 func (r *listingParser) sequence(node *yaml.Node, field string, fn func(*yaml.Node)) {
 	if node = yamlnode.Resolve(node); node.Kind != yaml.SequenceNode {
-		r.reject(node.Line, field, "%s must be a list", field)
+		r.rejectKind(node, field, "a list")
 		return
 	}
 	for _, item := range node.Content {
@@ -169,6 +170,15 @@ func (r *listingParser) sequence(node *yaml.Node, field string, fn func(*yaml.No
 		}
 		fn(yamlnode.Resolve(item))
 	}
+}
+
+// rejectKind reports a value of the wrong kind. A Unicode space after ":" or "-" turns a collection into text.
+func (r *listingParser) rejectKind(node *yaml.Node, field, want string) {
+	cause := ""
+	if space := textfile.FindUnicodeSpace(node.Line, node.Value); space != nil {
+		cause = ", but has " + space.Text
+	}
+	r.reject(node.Line, field, "%s must be %s%s", field, want, cause)
 }
 
 func (r *listingParser) scalar(node *yaml.Node, field string) string {

@@ -14,6 +14,7 @@ func TestMistakesInTheFilterAreReportedWithTheirLine(t *testing.T) {
 		"  filter: [-drafts]\n  preview: true":                                          `invalid filter "-drafts": use draft, bot`,
 		"  filter: [label: preview]\n  preview: true":                                   "without a space after the colon",
 		"  filter: -draft\n  preview: true":                                             "must be a list",
+		"  filter:\n    -\u00a0-draft\n  preview: true":                                 "must be a list, but has a no-break space",
 		"  filter: [-draft]":                                                            "`preview: true`",
 	} {
 		all, findings := parseListing(ListingFile, []byte(start+text), swarm.DiscoverAll)
