@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -12,7 +13,7 @@ import (
 )
 
 // ApplyPreview deploys a preview of the shop stack. It rejects the ref "refused" and reports no
-// changes for the ref "readme".
+// changes for the ref "readme". The ref "next" has a newer commit.
 func (c *fakeManager) ApplyPreview(_ context.Context, order api.PreviewOrder, by string) (api.PreviewLogin, error) {
 	if order.Ref == "refused" {
 		return api.PreviewLogin{}, &api.Failure{Status: http.StatusConflict, Code: api.CodeNotApplied, Detail: "nothing was started: shop/compose.yaml:5: no folders of the nodes"}
@@ -21,7 +22,8 @@ func (c *fakeManager) ApplyPreview(_ context.Context, order api.PreviewOrder, by
 		return api.PreviewLogin{}, &api.Failure{Status: http.StatusConflict, Code: api.CodeUnchanged, Detail: "preview pr-42: 77aa102 changes no stack"}
 	}
 	name := swarm.StackName(order.Name + "-shop")
-	head := c.render(string(name), "77aa102", "ben", fmt.Sprint(order.Images, order.Variables, order.Stacks), []string{"web=1@web:1"})
+	commit := cmp.Or(map[string]string{"next": "88bb203"}[order.Ref], "77aa102")
+	head := c.render(string(name), commit, "ben", fmt.Sprint(order.Images, order.Variables, order.Stacks), []string{"web=1@web:1"})
 	preview := &swarm.Preview{Name: order.Name, Source: worldSource, Ref: order.Ref, By: by, Until: time.Now().Add(order.TTL)}
 	c.do(store.Command{By: by, AcceptStacks: &store.AcceptStacks{Stacks: []store.AcceptStack{{Name: name, Path: "shop", Head: head, Preview: preview}}}})
 	return api.PreviewLogin{Stacks: []swarm.StackName{name}, User: "preview", Password: "secret"}, nil

@@ -130,7 +130,25 @@ func apply(ctx context.Context, a *cli.App, request control.PreviewRequest, wait
 	}
 	stderrApp := *a
 	stderrApp.Stdout = a.Stderr // stdout is reserved for the preview's URLs
-	return cli.AwaitGoal(ctx, &stderrApp, goal, wait.Timeout)
+	err = cli.AwaitGoal(ctx, &stderrApp, goal, wait.Timeout)
+	if _, ended := errors.AsType[*cli.ExitError](err); err == nil || ended {
+		return cmp.Or(superseded(ctx, a, preview), err)
+	}
+	return err
+}
+
+// superseded returns an error if another request has given the preview another commit. The result of
+// waiting for its stacks is then that of the other commit.
+func superseded(ctx context.Context, a *cli.App, applied control.Preview) error {
+	var previews []control.Preview
+	_ = a.Get(ctx, "/v1/previews", nil, &previews) // if this fails, the result of the wait stands
+	for _, p := range previews {
+		own, current := swarm.Revision(applied.Revision), swarm.Revision(p.Revision)
+		if p.Name == applied.Name && p.Source == applied.Source && current.Commit() != own.Commit() {
+			return &cli.ExitError{Code: status.CodeSuperseded, Err: fmt.Errorf("preview %s: %s was superseded by %s", p.Name, own.Short(), current.Short())}
+		}
+	}
+	return nil
 }
 
 // printLogin tells how to reach a preview, apart from its URLs.
