@@ -11,6 +11,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/gitsync/compose"
+	"github.com/gitswarm/gitswarm/internal/util/fsutil/textfile"
 	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 )
 
@@ -18,7 +19,7 @@ import (
 const maxOverrideSize = 1 << 20
 
 // pathLike matches the words of a Compose file that may be relative paths.
-var pathLike = lazyregexp.New(`[\w.][\w./@+-]*`)
+var pathLike = lazyregexp.New(`[\pL\pN_.][\pL\pM\pN_./@+-]*`)
 
 // addOverrides appends the override files to a member's Compose files, and returns the tree to read them from.
 // The tracked branch's version of each is merged last. The pull request's comes before it if the pull request
@@ -92,7 +93,7 @@ type overlay struct {
 // addNamedFiles adds the files that an override file names and the pull request lacks, such as an env_file
 // that is newer than the pull request.
 func (o *overlay) addNamedFiles(own *gitsync.Tree, dir, trackedDir string, override []byte) {
-	for _, word := range pathLike.FindAllString(string(override), -1) {
+	for _, word := range pathLike.FindAllString(string(decoded(override)), -1) {
 		name, theirs := path.Join(dir, word), path.Join(trackedDir, word)
 		if _, err := own.Stat(name); errors.Is(err, fs.ErrNotExist) && isFile(o.accepted, theirs) {
 			o.tracked[name] = theirs
@@ -114,8 +115,16 @@ func (o *overlay) ReadFile(name string, limit int64) ([]byte, error) {
 }
 
 func (o *overlay) noteVariables(data []byte, err error) ([]byte, error) {
-	addPlaceholders(o.placeholders, data)
+	addPlaceholders(o.placeholders, decoded(data))
 	return data, err
+}
+
+// decoded returns a file's text as the loader reads it, which accepts UTF-16.
+func decoded(data []byte) []byte {
+	if text, err := textfile.Decode(data); err == nil {
+		return text
+	}
+	return data
 }
 
 // ReadDir lists a directory, including what comes from the accepted commit.
