@@ -249,7 +249,7 @@ func (c *candidate) noteLoaded(result compose.Result) {
 // presumedReads returns the paths that a refused load may not have reached. A commit to one of them belongs
 // to the stack, and must not succeed as if it changed nothing.
 func (c *candidate) presumedReads() []string {
-	if c.record.Accepted.Content == "" && c.found.Dir != "" {
+	if c.found.Dir != "" {
 		return append(slices.Clip(c.record.Inputs.Paths), c.found.Dir+"/")
 	}
 	return c.record.Inputs.Paths
