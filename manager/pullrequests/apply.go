@@ -58,7 +58,7 @@ func (a *applier) apply(ctx context.Context) (login control.PreviewLogin, err er
 	if a.commit, err = a.fetch(ctx); err != nil {
 		return login, err
 	}
-	if err := a.removeOrphan(ctx); err != nil {
+	if err := a.awaitPredecessor(ctx); err != nil {
 		return login, err
 	}
 	if err := a.selectStacks(ctx); err != nil {

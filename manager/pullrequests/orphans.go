@@ -16,21 +16,24 @@ const (
 	orphanPoll    = 250 * time.Millisecond
 )
 
-// removeOrphan removes a preview of the requested name whose source was removed, and waits until it is gone.
-// It would block the name until it expires, because a repository that is added again is a new source. It is
-// not adopted, as its data may be of another repository.
-func (a *applier) removeOrphan(ctx context.Context) error {
+// awaitPredecessor waits until the stacks of an earlier preview of the requested name are gone. One that is
+// accepted again during its removal would keep its volumes and generated variables.
+//
+// It first removes such a preview if its source was removed. That one would block the name until it expires,
+// because a repository that is added again is a new source, and its data may be of another repository.
+func (a *applier) awaitPredecessor(ctx context.Context) error {
 	for deadline := time.Now().Add(orphanTimeout); ; a.view = a.Store.View() {
 		orphans := slices.DeleteFunc(a.view.Previews(), func(r swarm.StackRecord) bool {
 			_, watched := a.view.Source(r.Preview.Source)
-			return watched || r.Preview.Name != a.order.Name
+			removed := r.Removing && r.Preview.Source == a.source.ID && len(a.current.Stacks) == 0
+			return watched && !removed || r.Preview.Name != a.order.Name
 		})
 		if len(orphans) == 0 {
 			return nil
 		}
 		if time.Now().After(deadline) {
-			text := fmt.Sprintf("stack %s of the removed source %s is still being removed", orphans[0].Name, orphans[0].Preview.Source)
-			return failure.Conflict(text, "apply it again")
+			text := fmt.Sprintf("stack %s of an earlier preview with this name is still being removed", orphans[0].Name)
+			return failure.Conflict(text, fmt.Sprintf("see `gitswarm ps %s`, and apply it again", orphans[0].Name))
 		}
 		if running := slices.DeleteFunc(orphans, func(r swarm.StackRecord) bool { return r.Removing }); len(running) > 0 {
 			if _, err := a.removeStacks(ctx, running, a.by); err != nil {
