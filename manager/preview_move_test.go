@@ -37,10 +37,6 @@ func TestDatabaseOfAPreviewMovesToAnotherStackWithItsData(t *testing.T) {
 	s.deploy(together, none, "shop")
 	check("pr-1-shop", "a force-push that undoes it")
 
-	// The receiver is accepted only after the giver is gone.
-	s.deploy(fileSet{
-		"gitswarm.yaml":     allowPreviews + "environments: {prod: {stacks: [{path: db, after: [first]}, {path: first, after: [zero]}, {path: zero}]}}\n",
-		"shop/compose.yaml": "", "db/compose.yaml": database, "first/compose.yaml": web("1", ""), "zero/compose.yaml": web("1", ""),
-	}, none, "db", "first", "zero")
+	s.deploy(fileSet{"shop/compose.yaml": "", "db/compose.yaml": database}, none, "db")
 	check("pr-1-db", "a move out of a dropped stack")
 }

@@ -106,3 +106,26 @@ func TestEvictedPreviewIsTouched(t *testing.T) {
 	}}}})
 	wantTouched(t, l.last, Touched{Stacks: []swarm.StackName{"pr-42-shop", "shop"}, Nodes: []swarm.NodeID{"n1"}})
 }
+
+func TestDroppedStackLeavesAVolumeToTheStackThatAwaitsIt(t *testing.T) {
+	l := newLog(t)
+	preview := &swarm.Preview{Name: "pr-42", Source: "main"}
+	l.do(acceptAll(AcceptStack{Name: "pr-42-shop", Head: revision("1"), Preview: preview}))
+	decide := func(decision swarm.Decision, volumes ...swarm.KeptVolume) {
+		decision.Stack, decision.Version = "pr-42-shop", l.stack("pr-42-shop").Version
+		l.do(Command{Decide: &Decide{Decision: decision, Volumes: volumes}})
+	}
+	decide(swarm.Decision{}, swarm.KeptVolume{ID: "pr-42-shop/data", Node: "n1"}, swarm.KeptVolume{ID: "pr-42-shop/cache", Node: "n1"})
+	unbuilt := revision("2")
+	unbuilt.Unbuilt = true
+	transfer := &swarm.Transfer{Volumes: []swarm.VolumeName{{ID: "pr-42-shop/data", Name: "pr-42-db/data"}}}
+	l.do(acceptAll(AcceptStack{Name: "pr-42-db", Head: unbuilt, Preview: preview, Transfer: transfer}, AcceptStack{Name: "pr-42-shop", Removed: true}))
+	decide(swarm.Decision{Gone: true})
+
+	if owned := l.view().VolumesOwnedBy("pr-42-db"); len(owned) != 1 || owned[0].ID != "pr-42-shop/data" || !owned[0].Dropped.IsZero() {
+		t.Errorf("the stack that is being built has the volumes %+v", owned)
+	}
+	if l.view().CopiesOf("pr-42-shop/cache")[0].Dropped.IsZero() {
+		t.Error("the other volume has outlived its stack")
+	}
+}
