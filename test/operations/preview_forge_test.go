@@ -128,7 +128,7 @@ func (w *world) checkSuccesses() {
 		want.anyImage = want.manual
 		replaced := skipIf(want.commit != s.commit || w.isCommand(), "the preview has had another request since")
 		asleep := skipIf(!want.pushed || want.asleep, "the preview may be idle")
-		if missing := w.missingFrom(s.preview, want, s.running); w.applies("preview status", replaced, asleep) && missing != "" {
+		if missing := w.missingFrom(s.preview, want, s.running); w.applies("preview status", replaced, asleep, w.skipUnlessPlaceable()) && missing != "" {
 			w.fail("preview status", "%.7s got the status success, but %s", s.commit, missing)
 		}
 	}
