@@ -36,7 +36,8 @@ func (w *world) checkGenerated(view previewView) {
 
 func (w *world) checkGeneratedInProduction(c container) {
 	for _, old := range w.before.of(c.stack()) {
-		if old.generated() != "" && w.applies("generated", w.skipInOverlap(), w.skipIfRegenerated()) && old.generated() != c.generated() {
+		if old.generated() != "" && w.applies("generated", w.skipInOverlap(), w.skipIfRegenerated()) &&
+			old.generated() != c.generated() {
 			w.fail("generated", "%s has another value than %s had", c.service(), old.service())
 		}
 	}
@@ -44,7 +45,8 @@ func (w *world) checkGeneratedInProduction(c container) {
 		author := w.data.authors[row]
 		borrowed := stackOf(w.data.nameOf(c.volume)) != c.stack() || !w.git.services()[c.service()].ownsVolume()
 		moved := author.stack() != c.stack() && w.git.stacks[c.stack()].was != author.stack()
-		if author.generated() != "" && w.applies("generated", w.skipIfRegenerated(), skipIf(borrowed || moved, "the data is from another stack")) &&
+		foreign := skipIf(borrowed || moved, "the data is from another stack")
+		if author.generated() != "" && w.applies("generated", w.skipIfRegenerated(), foreign) &&
 			author.generated() != c.generated() {
 			w.fail("generated", "%s has a new value for the row %s, which %s wrote", c.service(), row, author.service())
 		}

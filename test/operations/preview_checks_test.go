@@ -122,7 +122,8 @@ func (w *world) checkPreviews() {
 	if time.Since(began) >= w.pace.poll {
 		w.observe()
 	}
-	w.previews.productionHurried, w.previews.productionExit, w.previews.couldSeparate = false, w.productionExit(), w.maySeparate()
+	w.previews.productionHurried, w.previews.couldSeparate = false, w.maySeparate()
+	w.previews.productionExit = w.quietly("status").exit
 }
 
 func (w *world) judgePreviews(view previewView) (all verdicts) {
@@ -184,8 +185,9 @@ func (w *world) judgeRequest(all *verdicts, want preview, name string, got liste
 		unless(got.commit() == want.commit, "%s is at %.7s instead of %.7s", name, got.commit(), want.commit),
 		unless(ended || stuck != "", "%s is %s at %.7s: %s", name, got.State, want.commit, got.Why)), unsure)
 	if !want.quietSince.IsZero() {
-		all.add("preview sleep", unless(got.State == "idle", "%s is %s, and had no request for %s", name, got.State, time.Since(want.quietSince)),
-			unsure, stuck, skipIf(!got.isUp(), "the preview has failed"), skipIf(len(w.domainsOf(got)) == 0, "the preview has no domain"))
+		awake := unless(got.State == "idle", "%s is %s, and had no request for %s", name, got.State, time.Since(want.quietSince))
+		all.add("preview sleep", awake, unsure, stuck, skipIf(!got.isUp(), "the preview has failed"),
+			skipIf(len(w.domainsOf(got)) == 0, "the preview has no domain"))
 	}
 }
 
@@ -215,23 +217,20 @@ func (w *world) judgeServing(all *verdicts, p listedPreview, running []container
 		all.add("preview commit", fmt.Sprintf("%s is %s at %.7s, but serves %q", p.Name, p.State, p.commit(), p.Serving))
 	}
 	// A stack that is new in a failed commit, or that it has renamed, has no place in the earlier one.
-	comparable := !slices.ContainsFunc(served.stacks, func(name string) bool { return w.treeOf(served.commit).stacks[name].services == nil })
-	if served.commit == "" || !comparable || !p.isUp() && p.State != "failed" {
+	if !containsAll(sortedKeys(w.treeOf(served.commit).stacks), served.stacks) || !p.isUp() && p.State != "failed" {
 		all.add("preview commit", "", "the preview serves no commit")
 		return
 	}
 	own := slices.DeleteFunc(slices.Clone(running), func(c container) bool { return c.preview() != p.Name })
-	problem := each(own, fmt.Sprintf("is not as in %.7s, which %s serves", served.commit, p.Name), func(c container) bool { return w.isOf(served, c) })
-	asleep := slices.ContainsFunc(sortedKeys(domains), func(domain string) bool { return !slices.ContainsFunc(own, isService(domains[domain])) })
+	differs := fmt.Sprintf("is not as in %.7s, which %s serves", served.commit, p.Name)
+	problem := each(own, differs, func(c container) bool { return w.isOf(served, c) })
 	switch {
 	case p.State == "idle":
 		all.add("preview commit", problem)
-		all.add("preview sleep", each(own, "runs although its preview is idle", func(c container) bool {
-			return !slices.ContainsFunc(sortedKeys(domains), func(domain string) bool { return stackOf(domains[domain]) == c.stack() })
-		}))
+		all.add("preview sleep", each(own, "runs although its preview is idle", func(container) bool { return false }))
 		return
-	case p.State == "failed" && asleep && len(domains) > 0:
-		all.add("preview commit", problem, stuck)
+	case p.State == "failed" && len(own) == 0 && len(domains) > 0: // it sleeps
+		all.add("preview commit", "", "the preview has failed and sleeps")
 		return
 	}
 	all.add("preview commit", cmp.Or(problem, w.missingFrom(p.Name, served, own)), stuck)
@@ -246,10 +245,6 @@ func (w *world) judgeServing(all *verdicts, p listedPreview, running []container
 	}
 }
 
-func isService(name string) func(container) bool {
-	return func(c container) bool { return c.service() == name }
-}
-
 // isOf reports whether a container is one that a preview's commit defines.
 func (w *world) isOf(p preview, c container) bool {
 	name := strings.TrimPrefix(c.service(), c.preview()+"-")
@@ -262,7 +257,8 @@ func (w *world) isOf(p preview, c container) bool {
 // missingFrom describes a service of a preview that has no container of its commit.
 func (w *world) missingFrom(name string, p preview, running []container) string {
 	for _, service := range sortedKeys(w.servicesOf(p)) {
-		if !slices.ContainsFunc(running, func(c container) bool { return c.service() == name+"-"+service && !c.oneOff && w.isOf(p, c) }) {
+		runs := func(c container) bool { return c.service() == name+"-"+service && !c.oneOff && w.isOf(p, c) }
+		if !slices.ContainsFunc(running, runs) {
 			return fmt.Sprintf("%s does not run %s of %.7s", name, service, p.commit)
 		}
 	}
@@ -309,7 +305,8 @@ func (w *world) leftovers(view previewView) string {
 // tracesOf names what the nodes still have of a preview that is not listed.
 func (w *world) tracesOf(name string) string {
 	for _, node := range w.nodes {
-		if _, err := w.cluster.request(node, name+".www"+domainSuffix, w.previews.passwords[name]); err == nil || !strings.HasPrefix(err.Error(), "404") {
+		_, err := w.cluster.request(node, name+".www"+domainSuffix, w.previews.passwords[name])
+		if err == nil || !strings.HasPrefix(err.Error(), "404") {
 			return fmt.Sprintf("%s was removed, but %s has a route for it: %v", name, node, err)
 		}
 		if dirs := w.cluster.volumeDirs(node, name+"-*"); len(dirs) > 0 {

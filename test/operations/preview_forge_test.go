@@ -59,18 +59,19 @@ func (w *world) describePulls() (text string) {
 func (w *world) judgeComment(all *verdicts, p *pullRequest, got listedPreview) {
 	unsure, comments := skipIf(p.unsure, noSource), w.forge.commentsOn(p.number)
 	if len(comments) == 0 || len(comments) > p.formerComments+1 {
+		unseen := cmp.Or(unsure, skipIf(!p.open, "the pull request was closed at once"), w.skipUnlessFollowing())
 		all.add("preview comment", fmt.Sprintf("pull request %d has %d comments", p.number, len(comments)),
-			skipIf(len(comments) == 0, cmp.Or(unsure, skipIf(!p.open, "the pull request was closed at once"), w.skipUnlessFollowing())))
+			skipIf(len(comments) == 0, unseen))
 		return
 	}
 	text := comments[len(comments)-1].previewPart()
-	var problem string
+	problem, offers := "", servedCommit.MatchString(text) || strings.Contains(text, "http://"+p.name())
 	switch {
 	case !p.open:
 		says := map[bool]string{true: "was merged", false: "was closed"}[p.merged]
-		problem = unless(strings.Contains(text, says) && !servedCommit.MatchString(text), "does not say that the pull request %s", says)
+		problem = unless(strings.Contains(text, says) && !offers, "does not say that the pull request %s", says)
 	case got.Name == "":
-		problem = unless(text != "" && !servedCommit.MatchString(text) && !strings.Contains(text, "http://"+p.name()), "offers a preview, but there is none")
+		problem = unless(text != "" && !offers, "offers a preview, but there is none")
 	default:
 		problem = disagreement(text, got, p.head)
 	}
@@ -106,7 +107,8 @@ func (w *world) judgeStatus(all *verdicts, p *pullRequest, got listedPreview, st
 	unsure := cmp.Or(skipIf(p.unsure, noSource), w.skipUnlessFollowing())
 	for _, commit := range p.heads {
 		status := w.forge.previewStatus(commit)
-		all.add("preview status", unless(status.State != "pending", "%.7s of pull request %d still has %v", commit, p.number, status), unsure, stuck)
+		pending := unless(status.State != "pending", "%.7s of pull request %d still has %v", commit, p.number, status)
+		all.add("preview status", pending, unsure, stuck)
 	}
 	if !p.open {
 		return
@@ -123,15 +125,15 @@ func (w *world) judgeStatus(all *verdicts, p *pullRequest, got listedPreview, st
 
 // checkSuccesses verifies that no status was posted before its commit ran.
 func (w *world) checkSuccesses() {
+	byCommand := strings.HasPrefix(w.label, "preview ")
 	for _, s := range w.forge.takeSuccesses() {
 		want := *w.expectedPreview(s.preview)
 		want.anyImage = want.manual
-		replaced := skipIf(want.commit != s.commit || w.isCommand(), "the preview has had another request since")
+		replaced := skipIf(want.commit != s.commit || byCommand, "the preview has had another request since")
 		asleep := skipIf(!want.pushed || want.asleep, "the preview may be idle")
-		if missing := w.missingFrom(s.preview, want, s.running); w.applies("preview status", replaced, asleep, w.skipUnlessPlaceable()) && missing != "" {
+		missing := w.missingFrom(s.preview, want, s.running)
+		if w.applies("preview status", replaced, asleep, w.skipUnlessPlaceable()) && missing != "" {
 			w.fail("preview status", "%.7s got the status success, but %s", s.commit, missing)
 		}
 	}
 }
-
-func (w *world) isCommand() bool { return strings.HasPrefix(w.label, "preview ") }

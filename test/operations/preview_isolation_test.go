@@ -37,8 +37,6 @@ func previewOverride(st stack) (text string) {
 	return "services:\n" + text
 }
 
-func (w *world) productionExit() int { return w.quietly("status").exit }
-
 // checkProduction verifies that a step that concerns only previews has left production as it was.
 func (w *world) checkProduction() {
 	for _, p := range w.status.Problems {
@@ -63,9 +61,10 @@ func (w *world) checkProduction() {
 		}
 	}
 	if w.applies("production", mixed, skipIf(!settled, "production has a problem or is changing")) {
-		exit := w.productionExit()
-		if exit != w.previews.productionExit || len(w.status.Stacks) != len(w.before.status.Stacks) || w.unhealthy() != "" && len(w.status.Problems) > 0 {
-			w.fail("production", "status exited with %d, and now exits with %d: %s", w.previews.productionExit, exit, w.quietly("status").text())
+		r, before := w.quietly("status"), w.previews.productionExit
+		newProblem := len(w.status.Problems) > 0 && w.unhealthy() != ""
+		if r.exit != before || len(w.status.Stacks) != len(w.before.status.Stacks) || newProblem {
+			w.fail("production", "status exited with %d, and now exits with %d: %s", before, r.exit, r.text())
 		}
 	}
 }
@@ -93,11 +92,12 @@ func (w *world) checkIsolation(view previewView) {
 	}
 	for _, c := range view.running {
 		owners := observation{running: view.running}.of(c.preview() + "-" + c.env["NETWORK_OF"])
-		if len(owners) == 0 || len(c.networks) == 0 || !w.applies("preview network", skipIf(!view.named(c.preview()).isUp(), "the preview has failed")) {
+		failed := skipIf(!view.named(c.preview()).isUp(), "the preview has failed")
+		if len(owners) == 0 || len(c.networks) == 0 || !w.applies("preview network", failed) {
 			continue
 		}
 		if !slices.ContainsFunc(owners[0].networks, func(network string) bool { return slices.Contains(c.networks, network) }) {
-			w.fail("preview network", "%s is on %v, and cannot reach %s on %v", c.service(), c.networks, owners[0].service(), owners[0].networks)
+			w.fail("preview network", "%s is on %v, and %s on %v", c.service(), c.networks, owners[0].service(), owners[0].networks)
 		}
 	}
 }
@@ -128,7 +128,8 @@ func (w *world) checkPreviewData(view previewView) {
 	for _, c := range view.running {
 		want := w.expectedPreview(c.preview())
 		s := w.servicesOf(*want)[strings.TrimPrefix(c.service(), c.preview()+"-")]
-		if c.dir == "" || !w.applies("preview data", skipIf(want.unsure, noSource), skipIf(!w.isOf(*want, c) || !view.named(c.preview()).isUp(), "the commit is not deployed")) {
+		undeployed := skipIf(!w.isOf(*want, c) || !view.named(c.preview()).isUp(), "the commit is not deployed")
+		if c.dir == "" || !w.applies("preview data", skipIf(want.unsure, noSource), undeployed) {
 			continue
 		}
 		volume := strings.TrimPrefix(c.stack(), c.preview()+"-") + "/" + s["volume"]

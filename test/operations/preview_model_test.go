@@ -159,19 +159,25 @@ func (w *world) addDependencies(p *preview) {
 	}
 	reached := slices.Clone(p.stacks)
 	for i := 0; i < len(reached); i++ {
-		reached = append(reached, slices.DeleteFunc(tree.deployedBefore(reached[i]), func(name string) bool { return slices.Contains(reached, name) })...)
-		shared := func(link string) bool { return slices.Contains(tree.links(reached[i]), link) }
-		for _, commit := range w.commits {
-			for name, st := range commit.stacks {
-				for _, name := range []string{name, st.was} {
-					if tree.stacks[name].services != nil && !slices.Contains(reached, name) && slices.ContainsFunc(commit.links(cmp.Or(commit.successorOf(name), name)), shared) {
-						reached = append(reached, name)
-					}
-				}
+		for _, name := range append(w.linkedInProduction(tree.links(reached[i])), tree.deployedBefore(reached[i])...) {
+			if _, exists := tree.stacks[name]; exists && !slices.Contains(reached, name) {
+				reached = append(reached, name)
 			}
 		}
 	}
 	p.optional = append(p.optional, reached[len(p.stacks):]...)
+}
+
+// linkedInProduction returns the stacks that have ever had one of the links, also under their former names.
+func (w *world) linkedInProduction(links []string) (names []string) {
+	for _, commit := range w.commits {
+		for name, st := range commit.stacks {
+			if slices.ContainsFunc(commit.links(name), func(link string) bool { return slices.Contains(links, link) }) {
+				names = append(names, name, st.was)
+			}
+		}
+	}
+	return names
 }
 
 // successorOf returns the name that a stack of an earlier commit has in this one, or "". The stack may have
@@ -203,7 +209,8 @@ func (p preview) following(commit string, tree repository) preview {
 			next.optional = append(next.optional, name)
 			continue
 		}
-		next.stacks, next.former[name], next.generated[name] = append(next.stacks, name), append(slices.Clone(p.former[old]), old), p.generated[old]
+		next.stacks, next.generated[name] = append(next.stacks, name), p.generated[old]
+		next.former[name] = append(slices.Clone(p.former[old]), old)
 		if slices.Contains(p.named, old) {
 			next.named = append(next.named, name)
 		}
@@ -214,7 +221,8 @@ func (p preview) following(commit string, tree repository) preview {
 		}
 		for volume, rows := range p.rows {
 			for _, s := range tree.stacks[name].services {
-				if s.ownsVolume() && (volume == old+"/"+s["volume"] || volume == old+"/"+s["was"] && p.rows[old+"/"+s["volume"]] == nil) {
+				renamed := volume == old+"/"+s["was"] && p.rows[old+"/"+s["volume"]] == nil
+				if s.ownsVolume() && (volume == old+"/"+s["volume"] || renamed) {
 					next.rows[name+"/"+s["volume"]] = rows
 				}
 			}

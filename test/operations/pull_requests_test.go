@@ -72,7 +72,8 @@ func (w *world) pullStep(verb, target string, change []string) {
 	}
 	p := w.previews.pulls[number]
 	if verb == "open" && p == nil {
-		p = &pullRequest{forgePull: forgePull{number: number, open: true}, commits: []pullCommit{{id: w.repo.head()}}, tree: w.git.clone()}
+		p = &pullRequest{commits: []pullCommit{{id: w.repo.head()}}, tree: w.git.clone()}
+		p.number, p.open = number, true
 		w.previews.pulls[number] = p
 	}
 	if p == nil || p.merged || p.open == (verb == "reopen") {
