@@ -114,7 +114,9 @@ func (w *world) judgeStatus(all *verdicts, p *pullRequest, got listedPreview, st
 		return
 	}
 	status := w.forge.previewStatus(p.head)
-	serves := got.isUp() && swarm.Revision(got.Serving).Commit() == p.head
+	// While other images for the same commit start, the status may stay as it is.
+	up := got.isUp() || got.State == "starting" && status.saysDeployed() && w.expectedPreview(p.name()).manual
+	serves := up && swarm.Revision(got.Serving).Commit() == p.head
 	agrees := status.State != "" && status.saysDeployed() == serves && (!serves || len(got.URLs) == 0 || status.TargetURL != "")
 	if broken := p.refused || got.State == "failed" && got.commit() == p.head; broken && !serves {
 		agrees = status.State == "failure" || status.State == "error"
