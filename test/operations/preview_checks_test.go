@@ -274,6 +274,12 @@ func (w *world) leftovers(view previewView) string {
 	owners := map[string]string{}
 	for _, c := range view.running {
 		owners["container "+c.id] = c.stack()
+		for name, former := range w.expectedPreview(c.preview()).former { // a failed rollout may not have replaced it
+			now, renamed := c.preview()+"-"+name, slices.Contains(former, strings.TrimPrefix(c.stack(), c.preview()+"-"))
+			if renamed && slices.Contains(stacks, now) && !view.named(c.preview()).isUp() {
+				owners["container "+c.id] = now
+			}
+		}
 	}
 	for _, kind := range []string{"volumes", "networks", "routes", "variables", "keyspaces"} {
 		var list []struct{ ID, Stack, Service, Name string }
