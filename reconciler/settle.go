@@ -173,13 +173,28 @@ func (s *step) succeed() {
 	}
 	to := r.To
 	s.decision.Healthy = &to
-	// A preview counts as failed while Told says so, which would otherwise outlast the commit that cures it.
-	if record := s.view.Record; record.Preview != nil && record.Told != "" && r.Why == "" {
-		s.decision.Told = string(swarm.PhaseHealthy)
+	if s.view.Record.Preview != nil {
+		s.decision.Told = s.previewRuntime()
 	}
 	text := to.Revision.Short() + " is healthy"
 	if r.Why != "" {
 		text += ": " + r.Why
 	}
 	s.happened("rollout", nil, text)
+}
+
+// previewRuntime returns the Decision.Told of a preview whose rollout succeeds. A preview counts as failed while
+// Told says so. That must not outlast the commit that cures it, nor wait if an unchanged service cannot run.
+func (s *step) previewRuntime() string {
+	placed := func(t *task) bool { return t.live() && t.Node != "" }
+	stranded := func(sv *service) bool {
+		return !sv.ends && slices.ContainsFunc(sv.replicas, func(st *replica) bool { return !st.any(placed) })
+	}
+	switch {
+	case slices.ContainsFunc(s.services, stranded):
+		return "degraded"
+	case s.view.Record.Told != "" && s.rollout.Why == "":
+		return string(swarm.PhaseHealthy)
+	}
+	return ""
 }

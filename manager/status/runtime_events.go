@@ -84,8 +84,10 @@ func (s Snapshot) isWaking(r swarm.StackRecord) (waking bool) {
 			if s.Now.Sub(task.Status.Since) < StartGrace {
 				return false
 			}
+		case task.Node == "" && state.Live(): // no node can run it
+			return false
 		case state < swarm.TaskHealthy:
-			waking = waking || age < StartGrace || task.Node != "" && age < defaultProgressDeadline
+			waking = waking || age < defaultProgressDeadline
 		case state.Live() && age < StartGrace: // without a health check, it may not be listening yet
 			failing, _ := s.failingRequests(task.Service, "")
 			waking = waking || failing.Root.Unavailable()

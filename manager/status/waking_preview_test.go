@@ -17,6 +17,8 @@ func TestPreviewIsNotReportedAsDownWhileItWakes(t *testing.T) {
 			Status: swarm.TaskStatus{State: state, Since: at},
 		}
 	}
+	unplaced := task(swarm.TaskNew, 20*time.Second)
+	unplaced.Node = ""
 	for name, c := range map[string]struct {
 		tasks    []swarm.Task
 		root     int // status of the front page, if a node reports it as failing
@@ -24,6 +26,7 @@ func TestPreviewIsNotReportedAsDownWhileItWakes(t *testing.T) {
 	}{
 		"slow health check":  {tasks: []swarm.Task{task(swarm.TaskStarting, 3*time.Minute)}},
 		"not listening yet":  {tasks: []swarm.Task{task(swarm.TaskHealthy, time.Minute)}, root: 502},
+		"no node":            {tasks: []swarm.Task{unplaced}, reported: true},
 		"never healthy":      {tasks: []swarm.Task{task(swarm.TaskStarting, time.Hour)}, reported: true},
 		"never listening":    {tasks: []swarm.Task{task(swarm.TaskHealthy, 3*time.Minute)}, root: 502, reported: true},
 		"error page":         {tasks: []swarm.Task{task(swarm.TaskHealthy, time.Minute)}, root: 500, reported: true},
