@@ -134,7 +134,7 @@ func (w *world) checkSuccesses() {
 		replaced := skipIf(want.commit != s.commit || byCommand, "the preview has had another request since")
 		asleep := skipIf(!want.pushed || want.asleep, "the preview may be idle")
 		missing := w.missingFrom(s.preview, want, s.running)
-		if w.applies("preview status", replaced, asleep, w.skipUnlessPlaceable()) && missing != "" {
+		if w.applies("preview status", replaced, asleep) && missing != "" {
 			w.fail("preview status", "%.7s got the status success, but %s", s.commit, missing)
 		}
 	}
