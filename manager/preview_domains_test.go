@@ -26,16 +26,11 @@ func TestPreviewServesItsURLVariablesIfHostsAreBuiltFromOne(t *testing.T) {
 	}
 }
 
-func TestProductionNamesThePreviewThatHasItsDomain(t *testing.T) {
+func TestPreviewMakesWayForADomainOfProduction(t *testing.T) {
 	s := newPreviewSite(t, fileSet{"shop/compose.yaml": web("1", routed("shop.test"))}, "shop")
 	s.deploy(fileSet{"shop/compose.yaml": web("2", routed("shop.test"))}, control.PreviewOrder{}, "shop")
 	s.push(fileSet{"docs/compose.yaml": web("1", routed("pr-1.shop.test"))})
-	s.until("production names the preview that has its domain", func(v *store.View) bool {
-		record, _ := v.Stack("docs")
-		return strings.Contains(record.Rollout.Why, "`gitswarm preview rm pr-1`")
-	})
-	_, err := s.runner.EndPreview(t.Context(), "", "pr-1", "ben")
-	must(t, err)
+	s.waitForRemoval("pr-1-shop")
 	s.healthy("docs")
 }
 

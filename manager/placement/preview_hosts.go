@@ -19,7 +19,7 @@ func heldByPreview(view *store.View, stack swarm.StackName, routes []swarm.Route
 			for _, route := range endpoint.Routes {
 				for _, host := range route.Rule.Hosts() {
 					if claims.UsesDomain(routes, host) {
-						return fmt.Errorf("host %s belongs to preview %s; remove it with `gitswarm preview rm %[2]s`", host, holder.Preview.Name)
+						return fmt.Errorf("host %s belongs to preview %s, which is removed to free it", host, holder.Preview.Name)
 					}
 				}
 			}

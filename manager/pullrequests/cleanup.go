@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/controller"
+	"github.com/gitswarm/gitswarm/manager/claims"
 	"github.com/gitswarm/gitswarm/manager/previews"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -27,6 +28,10 @@ func (r *Runner) Lead(ctx context.Context) error {
 			names, err := r.removeStacks(ctx, expired, "")
 			r.logRemoval(ctx, err, "expired stacks", names)
 		}
+		if blocking := r.blockingProduction(ctx, view); len(blocking) > 0 {
+			names, err := r.removeStacks(ctx, blocking, "")
+			r.logRemoval(ctx, err, "previews with a domain that production needs", names)
+		}
 		r.stopIdle(ctx, view, watch)
 		for _, certificate := range unusedCertificates(view, hosts) {
 			_, err := r.Store.Propose(ctx, store.Command{DropCertificate: &certificate})
@@ -34,6 +39,32 @@ func (r *Runner) Lead(ctx context.Context) error {
 		}
 		return nil
 	}))
+}
+
+// blockingProduction returns the stacks of the previews that have a domain for which a stack of production waits.
+func (r *Runner) blockingProduction(ctx context.Context, view *store.View) (stacks []swarm.StackRecord) {
+	all := view.PreviewEnvironments()
+	if len(all) == 0 {
+		return nil
+	}
+	var wanted []string
+	for record := range view.EachStack() {
+		if record.Preview != nil || record.Removing || record.Rollout.Phase != swarm.PhaseWaiting {
+			continue
+		}
+		if stack, err := r.content(ctx, record.Accepted.Content); err == nil { // its rollout reports the error
+			wanted = append(wanted, hostsOf(stack)...)
+		}
+	}
+	isWanted := func(e swarm.Endpoint) bool {
+		return slices.ContainsFunc(wanted, func(host string) bool { return claims.UsesDomain(e.Routes, host) })
+	}
+	for _, preview := range all {
+		if slices.ContainsFunc(preview.Stacks, func(s swarm.StackRecord) bool { return slices.ContainsFunc(view.EndpointsOf(s.Name), isWanted) }) {
+			stacks = append(stacks, preview.Stacks...)
+		}
+	}
+	return stacks
 }
 
 // logRemoval logs the result of a removal. A conflict with a concurrent change is not logged; the

@@ -100,17 +100,22 @@ func (a *applier) readDeployed(ctx context.Context) error {
 		if record.Source != a.source.ID || record.Accepted.Content == "" {
 			continue
 		}
-		stack := new(swarm.Stack)
-		data, err := a.Blobs.Get(ctx, record.Accepted.Content)
-		if err == nil {
-			err = codec.Decode(data, stack)
-		}
+		stack, err := a.content(ctx, record.Accepted.Content)
 		if err != nil {
 			return fmt.Errorf("read stack %s: %w", record.Name, err)
 		}
 		a.deployed[found.Name] = stack
 	}
 	return nil
+}
+
+func (r *Runner) content(ctx context.Context, digest swarm.Digest) (*swarm.Stack, error) {
+	data, err := r.Blobs.Get(ctx, digest)
+	if err != nil {
+		return nil, err
+	}
+	stack := new(swarm.Stack)
+	return stack, codec.Decode(data, stack)
 }
 
 // trackedStack returns the tracked branch's version of a stack. It has another name if the pull request
