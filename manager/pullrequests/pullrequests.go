@@ -19,6 +19,7 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/previewenv"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/previews"
@@ -240,8 +241,11 @@ func (r *Runner) ExtendPreview(ctx context.Context, source swarm.SourceID, name 
 		extended := *record.Preview
 		extended.Until, extended.Idle = until, time.Time{}
 		update := revisions.Update(record, record.Accepted, nil)
-		if record.AwaitsBuild() || record.Held() {
+		switch {
+		case record.AwaitsBuild() || record.Held():
 			update = revisions.Update(record, record.Head, nil)
+		case record.Problem != nil && r.Store.Speaks(previewenv.Level): // as after a rollback: the commit is still not deployed
+			update = revisions.Update(record, record.Head, record.Problem)
 		}
 		update.Preview = &extended
 		accept.Stacks = append(accept.Stacks, update)

@@ -96,7 +96,9 @@ func (ch *change) acceptStack(source swarm.SourceID, s AcceptStack, automaticDri
 	}
 	switch {
 	case s.Problem != nil:
-		ch.refuse(&record, s)
+		if ch.refuse(&record, s); record.Preview != nil { // it can be extended meanwhile
+			record.Preview = cmp.Or(s.Preview, record.Preview)
+		}
 	case s.Removed && ch.hold(&record, s.Head):
 	case s.Removed:
 		record.Head = s.Head
