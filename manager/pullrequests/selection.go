@@ -234,6 +234,12 @@ func (a *applier) assignImages(ctx context.Context) error {
 	selected := slices.Clone(a.members)
 	for _, target := range slices.Sorted(maps.Keys(a.order.Images)) {
 		image := a.order.Images[target]
+		stack, _, qualified := strings.Cut(target, "/")
+		if found, exists := find(a.discovered, swarm.StackName(stack)); qualified && exists && a.member(found.Name) == nil {
+			if _, err := a.add(ctx, found); err != nil { // production may lack the stack, or have other services in it
+				return err
+			}
+		}
 		service, stacks, err := a.concerned(target, image, selected)
 		if err != nil {
 			return err
