@@ -2,6 +2,7 @@ package previewenv
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
@@ -16,7 +17,7 @@ const (
 	Failed   Phase = "failed"
 	Building Phase = "building"
 	Starting Phase = "starting"
-	Stopped  Phase = "stopped" // or suspended, by an operator
+	Stopped  Phase = "stopped" // by an operator, who may also have suspended it or scaled a service to zero
 	Idle     Phase = "idle"    // it has run, and the next request starts it again
 	Running  Phase = "running"
 )
@@ -75,7 +76,7 @@ func StateOf(stack swarm.StackRecord) State {
 		state.Phase = Failed
 	case part.Cause == changelog.Building:
 		state.Phase = Building
-	case stack.Frozen():
+	case stack.Frozen(), slices.Contains(slices.Collect(maps.Values(stack.Scale)), 0):
 		state.Phase = Stopped
 	case part.Cause == changelog.Settling && stack.Rollout.Phase == swarm.PhaseHealthy && stack.IsIdle():
 		state.Phase = Idle

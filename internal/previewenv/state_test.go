@@ -38,15 +38,16 @@ func TestPreviewRunsOnlyIfAllStacksServeItsCommit(t *testing.T) {
 		phase   Phase
 		serving string
 	}{
-		"deployed":      {[]swarm.StackRecord{running}, Running, "bbb"},
-		"rolled back":   {[]swarm.StackRecord{rolledBack}, Failed, "aaa"},
-		"one of two":    {[]swarm.StackRecord{running, rolledBack, running}, Failed, ""},
-		"building":      {[]swarm.StackRecord{waitsFor(swarm.ProblemBuilding)}, Building, "aaa"},
-		"build failure": {[]swarm.StackRecord{waitsFor(swarm.ProblemBuildFailed)}, Failed, "aaa"},
-		"renamed":       {[]swarm.StackRecord{former, renamed}, Building, "aaa"},
-		"held":          {[]swarm.StackRecord{waitsFor(swarm.ProblemHeld)}, Starting, "aaa"},
-		"down later":    {[]swarm.StackRecord{stack(func(r *swarm.StackRecord) { r.Told = "down" })}, Failed, "bbb"},
-		"idle":          {[]swarm.StackRecord{stack(func(r *swarm.StackRecord) { r.Preview.Idle = time.Unix(1, 0) })}, Idle, "bbb"},
+		"deployed":       {[]swarm.StackRecord{running}, Running, "bbb"},
+		"rolled back":    {[]swarm.StackRecord{rolledBack}, Failed, "aaa"},
+		"one of two":     {[]swarm.StackRecord{running, rolledBack, running}, Failed, ""},
+		"building":       {[]swarm.StackRecord{waitsFor(swarm.ProblemBuilding)}, Building, "aaa"},
+		"build failure":  {[]swarm.StackRecord{waitsFor(swarm.ProblemBuildFailed)}, Failed, "aaa"},
+		"renamed":        {[]swarm.StackRecord{former, renamed}, Building, "aaa"},
+		"held":           {[]swarm.StackRecord{waitsFor(swarm.ProblemHeld)}, Starting, "aaa"},
+		"down later":     {[]swarm.StackRecord{stack(func(r *swarm.StackRecord) { r.Told = "down" })}, Failed, "bbb"},
+		"idle":           {[]swarm.StackRecord{stack(func(r *swarm.StackRecord) { r.Preview.Idle = time.Unix(1, 0) })}, Idle, "bbb"},
+		"scaled to zero": {[]swarm.StackRecord{stack(func(r *swarm.StackRecord) { r.Scale = map[string]int{"web": 0} })}, Stopped, "bbb"},
 		"same content": {[]swarm.StackRecord{stack(func(r *swarm.StackRecord) {
 			r.Healthy = revision("aaa", "next")
 			r.Rollout.To = r.Healthy

@@ -168,7 +168,7 @@ func state(p control.Preview) string { return cmp.Or(string(p.State), string(p.R
 func printProblem(to io.Writer, p control.Preview) {
 	requested, serving := swarm.Revision(p.Revision), swarm.Revision(p.Serving)
 	if p.State == previewenv.Failed {
-		fmt.Fprintf(to, "%s: %s failed: %s\n", p.Name, requested.Short(), p.Why)
+		fmt.Fprintf(to, "%s: %s\n", p.Name, p.Why)
 	}
 	if serving != "" && serving.Commit() != requested.Commit() {
 		fmt.Fprintf(to, "%s still serves %s\n", p.Name, serving.Short())
