@@ -126,15 +126,21 @@ func (s *Syncer) sinceFork(ctx context.Context, source swarm.Source, credential 
 // ChangedSince is like Changed, but reports only the changes made since the commit diverged from
 // the source's branch. It is equivalent to `git diff head...commit`.
 func (s *Syncer) ChangedSince(ctx context.Context, source swarm.Source, credential swarm.Credential, commit *Commit) (changed []string, err error) {
-	head, err := s.Fetch(ctx, source, credential)
-	if err != nil {
-		return nil, err
-	}
-	err = s.sinceFork(ctx, source, credential, commit, head, func(base *Commit) (err error) {
+	err = s.MergeBase(ctx, source, credential, commit, func(base *Commit) (err error) {
 		changed, err = commit.Tree.Changed(base.Tree)
 		return err
 	})
 	return changed, err
+}
+
+// MergeBase calls use with the commit at which another one diverged from the source's branch. That commit
+// is valid only until use returns.
+func (s *Syncer) MergeBase(ctx context.Context, source swarm.Source, credential swarm.Credential, commit *Commit, use func(*Commit) error) error {
+	head, err := s.Fetch(ctx, source, credential)
+	if err != nil {
+		return err
+	}
+	return s.sinceFork(ctx, source, credential, commit, head, use)
 }
 
 func (l *local) sinceFork(_ context.Context, theirs, ours *Commit, use func(base *Commit) error) (err error) {

@@ -38,6 +38,7 @@ type applier struct {
 	credential swarm.Credential // the source's git credential
 	discovered gitsync.Discovered
 	tracked    gitsync.Discovered // the stacks of accepted
+	base       gitsync.Discovered // the stacks before the pull request; see readBase
 	changed    []string           // files that the pull request changes; nil if its history is too short to tell
 	deployed   map[swarm.StackName]*swarm.Stack
 

@@ -42,6 +42,10 @@ type Config struct {
 	Log     *slog.Logger // required
 
 	Requests Requests // optional; if nil, idle previews are never stopped
+
+	// MergeBase is optional; see gitsync.Syncer. Without it, a pull request's entries in gitswarm.yaml are
+	// compared with the tracked branch's.
+	MergeBase func(context.Context, swarm.Source, swarm.Credential, *gitsync.Commit, func(*gitsync.Commit) error) error
 }
 
 // Requests reports HTTP activity on the routes of previews.

@@ -48,6 +48,7 @@ func (a *applier) selectStacks(ctx context.Context) (err error) {
 			a.changed = append([]string{}, changed...)
 		}
 	}
+	a.readBase(ctx)
 	for _, name := range a.order.Stacks {
 		if _, exists := find(a.discovered, name); !exists {
 			return failure.NotFound(fmt.Sprintf("%s has no stack %s", a.commit.Revision.Short(), name), a.availableStacks())
@@ -66,6 +67,26 @@ func (a *applier) selectStacks(ctx context.Context) (err error) {
 		return err
 	}
 	return a.addDependencies(ctx)
+}
+
+// readBase finds the stacks as they were when the pull request diverged, if it has changed gitswarm.yaml. What
+// the tracked branch has changed there since is not the pull request's change.
+func (a *applier) readBase(ctx context.Context) {
+	a.base = a.tracked
+	isListing := func(file string) bool { return slices.Contains(gitsync.Listings(a.source.Path), file) }
+	switch {
+	case a.changed == nil:
+	case !slices.ContainsFunc(a.changed, isListing):
+		a.base = a.discovered
+	case a.MergeBase != nil:
+		err := a.MergeBase(ctx, a.sourceAt(a.source.Branch), a.credential, a.commit, func(base *gitsync.Commit) (err error) {
+			a.base, err = gitsync.Discover(base.Tree, a.Stacks.SearchOf(a.source))
+			return err
+		})
+		if err != nil {
+			a.base = a.tracked
+		}
+	}
 }
 
 func find(discovered gitsync.Discovered, name swarm.StackName) (gitsync.Found, bool) {
@@ -209,19 +230,19 @@ func (a *applier) add(ctx context.Context, found gitsync.Found) (*member, error)
 // something else that it reads, such as a build context. Without history, it compares with the tracked branch.
 func (a *applier) isChanged(found gitsync.Found) bool {
 	record, _ := a.view.Stack(found.Name)
-	tracked, _ := find(a.tracked, found.Name)
-	sameEntry := maps.Equal(found.Variables, tracked.Variables) && slices.Equal(found.Files, tracked.Files) &&
-		slices.Equal(found.EnvFiles, tracked.EnvFiles) && slices.Equal(found.Profiles, tracked.Profiles)
+	base, _ := find(a.base, found.Name)
+	if !maps.Equal(found.Variables, base.Variables) || !slices.Equal(found.Files, base.Files) ||
+		!slices.Equal(found.EnvFiles, base.EnvFiles) || !slices.Equal(found.Profiles, base.Profiles) {
+		return true
+	}
 	if a.changed == nil {
 		paths := append([]string{found.Dir + "/"}, record.Inputs.Paths...)
 		now, err := a.commit.Tree.Digest(paths)
 		before, beforeErr := a.accepted.Tree.Digest(paths)
-		return !sameEntry || err != nil || beforeErr != nil || now != before
+		return err != nil || beforeErr != nil || now != before
 	}
 	dir, err := a.commit.Tree.Real(found.Dir)
-	concerns := func(file string) bool {
-		return dir == "" || strings.HasPrefix(file, dir+"/") || !sameEntry && slices.Contains(gitsync.Listings(a.source.Path), file)
-	}
+	concerns := func(file string) bool { return dir == "" || strings.HasPrefix(file, dir+"/") }
 	return err != nil || slices.ContainsFunc(a.changed, concerns) || gitsync.Touches(a.changed, found, record.Inputs.Paths)
 }
 
