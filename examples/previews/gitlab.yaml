@@ -6,6 +6,7 @@
   id_tokens:
     GITSWARM_TOKEN: # the job authenticates with this OIDC ID token, so no secret is needed
       aud: gitswarm:… # as printed by `gitswarm user trust gitlab`
+  resource_group: preview-$CI_MERGE_REQUEST_IID # one job at a time
   variables:
     GIT_STRATEGY: none # no checkout is needed
     GITSWARM_HOST: https://m1.example.com:2380
