@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/manager/forge"
 	"github.com/gitswarm/gitswarm/manager/reviews"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -36,8 +37,8 @@ func (r *round) addLinks(ctx context.Context, s *reviews.State) {
 		r.repo.linkProblem = ""
 	}
 	for i, preview := range s.Running {
-		open := slices.ContainsFunc(s.Open, func(p reviews.PullRequest) bool { return reviews.PreviewName(p.Number) == preview.Name })
-		if r.Links == nil || !open || r.checkVisibility(ctx) != private {
+		at := slices.IndexFunc(r.repo.open.All, func(p forge.PullRequest) bool { return reviews.PreviewName(p.Number) == preview.Name })
+		if r.Links == nil || at < 0 || r.checkVisibility(ctx, r.repo.open.All[at]) != private {
 			continue
 		}
 		if _, cached := r.links[preview.Name]; !cached && preview.Login {
@@ -52,9 +53,9 @@ func (r *round) addLinks(ctx context.Context, s *reviews.State) {
 	s.Public = r.repo.visibility == public
 }
 
-func (r *round) checkVisibility(ctx context.Context) visibility {
+func (r *round) checkVisibility(ctx context.Context, pull forge.PullRequest) visibility {
 	if r.repo.visibility == unchecked {
-		switch isPrivate, err := r.client.IsPrivate(ctx); {
+		switch isPrivate, err := r.client.IsPrivate(ctx, pull); {
 		case err != nil:
 			r.repo.visibility, r.repo.linkProblem = unknown, err.Error()
 		case isPrivate:
