@@ -106,7 +106,7 @@ func TestStatusSucceedsOnlyWhileTheURLServesTheCommit(t *testing.T) {
 
 			h.update(forgetest.Pull{Number: 7, Commit: "a2"})
 			h.finishPreview(swarm.PhaseRolledBack)
-			h.wantPreviewStatuses("a2", starting, failed+" pr-7: failed to start")
+			h.wantPreviewStatuses("a2", starting, failed+" pr-7: failed or was rolled back")
 			lacks(t, "comment", h.comment("failed", "It serves `a1`, not the latest commit `a2`."), "container output")
 
 			h.fail("Preview apply", failure.Conflict("privileged is not allowed", ""))

@@ -116,7 +116,7 @@ func (s State) deployment(preview Running, review swarm.Review) result {
 	case state.Cause == changelog.Down:
 		return result{Failure, "deployed, but now down", "**The preview is down.**" + inspect}
 	}
-	return result{Failure, "failed to start", "**The preview failed.**" + inspect}
+	return result{Failure, "failed or was rolled back", "**The preview failed.**" + inspect}
 }
 
 // absence returns the result of a commit whose preview is gone. A success stands, because a pull
