@@ -9,7 +9,7 @@ import (
 
 // PreviewRequest is a request to deploy a preview environment for a pull request.
 type PreviewRequest struct {
-	Name      string            `json:"name" minLength:"1" maxLength:"40" doc:"such as pr-42; an existing preview with this name is updated in place"`
+	Name      string            `json:"name" minLength:"1" maxLength:"255" doc:"such as pr-42; an existing preview with this name is updated in place"`
 	Ref       string            `json:"ref" minLength:"1" maxLength:"200" doc:"branch, tag, full ref name or commit ID"`
 	Source    string            `json:"source,omitempty" maxLength:"255" doc:"optional if there is only one source"`
 	Stacks    []string          `json:"stacks,omitempty" maxItems:"100" doc:"defaults to the stacks that the ref changes"`

@@ -12,12 +12,12 @@ import (
 
 type (
 	sharePreviewParams struct {
-		Name   string `path:"preview" maxLength:"40"`
+		Name   string `path:"preview" maxLength:"255"`
 		Source string `query:"source" maxLength:"255" doc:"required if several sources have a preview with this name"`
 		TTL    string `query:"ttl" maxLength:"20" doc:"lifetime of the links, such as 3d or 12h; defaults to the preview's remaining time"`
 	}
 	openPreviewParams struct {
-		Name   string `path:"preview" maxLength:"40"`
+		Name   string `path:"preview" maxLength:"255"`
 		Source string `query:"source" maxLength:"255" doc:"required if several sources have a preview with this name"`
 		Body   control.PreviewVisit
 	}

@@ -29,11 +29,11 @@ type Previews interface {
 
 type (
 	previewParams struct {
-		Name   string `path:"preview" maxLength:"40"`
+		Name   string `path:"preview" maxLength:"255"`
 		Source string `query:"source" maxLength:"255" doc:"required if several sources have a preview with this name"`
 	}
 	extendPreviewParams struct { // repeats previewParams because the router ignores unexported embedded types
-		Name   string `path:"preview" maxLength:"40"`
+		Name   string `path:"preview" maxLength:"255"`
 		Source string `query:"source" maxLength:"255" doc:"required if several sources have a preview with this name"`
 		TTL    string `query:"ttl" maxLength:"20" doc:"new TTL from now, such as 3d or 12h; defaults to the maximum that the repository allows"`
 	}
