@@ -7,7 +7,9 @@ import (
 	"testing"
 
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/manager/claims"
 	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 func TestPreviewServesItsURLVariablesIfHostsAreBuiltFromOne(t *testing.T) {
@@ -27,11 +29,21 @@ func TestPreviewServesItsURLVariablesIfHostsAreBuiltFromOne(t *testing.T) {
 }
 
 func TestPreviewMakesWayForADomainOfProduction(t *testing.T) {
-	s := newPreviewSite(t, fileSet{"shop/compose.yaml": web("1", routed("shop.test"))}, "shop")
-	s.deploy(fileSet{"shop/compose.yaml": web("2", routed("shop.test"))}, control.PreviewOrder{}, "shop")
-	s.push(fileSet{"docs/compose.yaml": web("1", routed("pr-1.shop.test"))})
-	s.waitForRemoval("pr-1-shop")
-	s.healthy("docs")
+	for _, mayShare := range []bool{false, true} {
+		t.Run(fmt.Sprint("grant=", mayShare), func(t *testing.T) {
+			s := newPreviewSite(t, fileSet{"shop/compose.yaml": web("1", routed("shop.test"))}, "shop")
+			if mayShare {
+				s.propose(store.Command{PutGrants: &store.PutGrants{Grants: []swarm.Grant{{Stack: "docs", Rule: claims.HostName}}}})
+			}
+			s.deploy(fileSet{"shop/compose.yaml": web("2", routed("shop.test"))}, control.PreviewOrder{}, "shop")
+			s.push(fileSet{"docs/compose.yaml": web("1", routed("pr-1.shop.test"))})
+			s.healthy("docs")
+			if endpoints := s.config.Store.View().EndpointsOf("pr-1-shop"); len(endpoints) > 0 {
+				t.Fatalf("the preview shares production's domain: %+v", endpoints)
+			}
+			s.waitForRemoval("pr-1-shop")
+		})
+	}
 }
 
 func TestUnsetPreviewVariableIsExplained(t *testing.T) {

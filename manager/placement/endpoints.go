@@ -1,7 +1,6 @@
 package placement
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"reflect"
@@ -199,9 +198,12 @@ func endpointFor(id swarm.ServiceID, service swarm.Service, had swarm.Endpoint, 
 	cluster, _ := all.view.Cluster()
 	given := swarm.Endpoint{Service: id, Mode: service.Endpoint, PortNames: service.PortNames, Names: service.Names, Callers: service.Callers, Routes: cluster.Settings.Routes(service.Routes)}
 	if len(given.Routes) > 0 {
-		var err error
+		err := heldByPreview(all.view, id.Stack(), given.Routes, had.Routes)
+		if err != nil {
+			return given, err
+		}
 		if given.Routes, err = claims.Hosts(id, given.Routes, had.Routes, others(), all.view.HostGrants(id.Stack()), overlap.Hides); err != nil {
-			return given, cmp.Or(heldByPreview(all.view, id.Stack(), given.Routes), err)
+			return given, err
 		}
 	}
 	if len(service.Ports) > 0 {

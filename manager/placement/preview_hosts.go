@@ -8,9 +8,9 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// heldByPreview returns an error if a preview has a host name that a stack of production needs. The usual
-// remedy is a grant, which would send production's requests to a pull request.
-func heldByPreview(view *store.View, stack swarm.StackName, routes []swarm.Route) error {
+// heldByPreview returns an error if a preview has a host name that a service of production adds to its
+// previous routes. No grant applies, because it would send production's requests to a pull request.
+func heldByPreview(view *store.View, stack swarm.StackName, routes, previous []swarm.Route) error {
 	if record, _ := view.Stack(stack); record.Preview != nil {
 		return nil
 	}
@@ -18,7 +18,7 @@ func heldByPreview(view *store.View, stack swarm.StackName, routes []swarm.Route
 		for _, endpoint := range view.EndpointsOf(holder.Name) {
 			for _, route := range endpoint.Routes {
 				for _, host := range route.Rule.Hosts() {
-					if claims.UsesDomain(routes, host) {
+					if claims.UsesDomain(routes, host) && !claims.UsesDomain(previous, host) {
 						return fmt.Errorf("host %s belongs to preview %s, which is removed to free it", host, holder.Preview.Name)
 					}
 				}
