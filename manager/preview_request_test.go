@@ -58,7 +58,7 @@ func (s *previewSite) deploy(changes fileSet, order control.PreviewOrder, stacks
 		for _, record := range v.Previews() {
 			names = append(names, previewenv.OriginalName("pr-1", record.Name))
 		}
-		return slices.Equal(names, stacks) && all[0].State().Phase == previewenv.Running && all[0].State().Serving.Commit() == s.head
+		return slices.Equal(names, stacks) && all[0].State().Phase == previewenv.Healthy && all[0].State().Serving.Commit() == s.head
 	})
 	return login
 }

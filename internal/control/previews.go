@@ -26,7 +26,7 @@ type Preview struct {
 	Ref         string            `json:"ref"`
 	Revision    string            `json:"revision" doc:"the requested commit"`
 	Serving     string            `json:"serving,omitempty" doc:"the commit that all stacks have deployed; an earlier one during an update or after a rollback"`
-	State       previewenv.Phase  `json:"state,omitempty" enum:"building,starting,running,idle,stopped,failed" doc:"result of the requested commit"`
+	State       previewenv.Phase  `json:"state,omitempty" enum:"building,starting,healthy,idle,stopped,failed" doc:"result of the requested commit"`
 	Change      string            `json:"change,omitempty" doc:"ID of the change that deployed the request"`
 	Images      map[string]string `json:"images,omitempty" doc:"image overrides, by STACK/SERVICE"`
 	By          string            `json:"by,omitempty"`

@@ -19,11 +19,11 @@ const (
 	Starting Phase = "starting"
 	Stopped  Phase = "stopped" // by an operator, who may also have suspended it or scaled a service to zero
 	Idle     Phase = "idle"    // it has run, and the next request starts it again
-	Running  Phase = "running"
+	Healthy  Phase = "healthy"
 )
 
 // precedence lists the phases so that a preview has the first one that any of its stacks has.
-var precedence = []Phase{Failed, Building, Starting, Stopped, Idle, Running}
+var precedence = []Phase{Failed, Building, Starting, Stopped, Idle, Healthy}
 
 // State is the result of a preview's request.
 type State struct {
@@ -85,7 +85,7 @@ func StateOf(stack swarm.StackRecord) State {
 	case part.Outcome == changelog.Succeeded && stack.IsIdle():
 		state.Phase = Idle
 	case part.Outcome == changelog.Succeeded:
-		state.Phase = Running
+		state.Phase = Healthy
 	}
 	return state
 }

@@ -38,7 +38,7 @@ func TestPreviewRunsOnlyIfAllStacksServeItsCommit(t *testing.T) {
 		phase   Phase
 		serving string
 	}{
-		"deployed":       {[]swarm.StackRecord{running}, Running, "bbb"},
+		"deployed":       {[]swarm.StackRecord{running}, Healthy, "bbb"},
 		"rolled back":    {[]swarm.StackRecord{rolledBack}, Failed, "aaa"},
 		"one of two":     {[]swarm.StackRecord{running, rolledBack, running}, Failed, ""},
 		"building":       {[]swarm.StackRecord{waitsFor(swarm.ProblemBuilding)}, Building, "aaa"},
@@ -51,7 +51,7 @@ func TestPreviewRunsOnlyIfAllStacksServeItsCommit(t *testing.T) {
 		"same content": {[]swarm.StackRecord{stack(func(r *swarm.StackRecord) {
 			r.Healthy = revision("aaa", "next")
 			r.Rollout.To = r.Healthy
-		})}, Running, "bbb"},
+		})}, Healthy, "bbb"},
 	} {
 		if got := (Preview{Stacks: test.stacks}).State(); got.Phase != test.phase || got.Serving.Commit() != test.serving {
 			t.Errorf("%s: got %s and serving %q, want %s and %q", name, got.Phase, got.Serving.Commit(), test.phase, test.serving)

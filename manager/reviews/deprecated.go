@@ -19,7 +19,7 @@ func (r Running) state() previewenv.State {
 	case r.Healthy && r.Idle:
 		return previewenv.State{Phase: previewenv.Idle, Serving: serving}
 	case r.Healthy:
-		return previewenv.State{Phase: previewenv.Running, Serving: serving}
+		return previewenv.State{Phase: previewenv.Healthy, Serving: serving}
 	case r.Down:
 		return previewenv.State{Phase: previewenv.Failed}
 	}

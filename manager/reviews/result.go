@@ -104,7 +104,7 @@ func (s State) deployment(preview Running, review swarm.Review) result {
 		return result{Pending, "starting", "**The preview is starting.**"}
 	case state.Phase == previewenv.Stopped:
 		return result{Failure, "stopped", "**The preview is stopped.**" + inspect}
-	case state.Phase == previewenv.Running && serves:
+	case state.Phase == previewenv.Healthy && serves:
 		return result{Success, "deployed", "**The preview is running.**"}
 	case state.Phase == previewenv.Idle && serves:
 		return result{Success, "deployed", "**The preview is idle.** It starts when you open it."}

@@ -60,7 +60,7 @@ func (x *exchange) replicaMayFollow() bool {
 	if phase == previewenv.Stopped {
 		return false
 	}
-	return phase == previewenv.Running || x.route.pool.activity.hasServed.Load()
+	return phase == previewenv.Healthy || x.route.pool.activity.hasServed.Load()
 }
 
 const previewStatusHTML = `<!doctype html>

@@ -26,7 +26,7 @@ type listedPreview struct {
 }
 
 func (p listedPreview) commit() string { return swarm.Revision(p.Revision).Commit() }
-func (p listedPreview) isUp() bool     { return p.State == "running" || p.State == "idle" }
+func (p listedPreview) isUp() bool     { return p.State == "healthy" || p.State == "idle" }
 
 // ownStacks returns the stacks as the commit names them.
 func (p listedPreview) ownStacks() (names []string) {

@@ -178,7 +178,7 @@ func printProblem(to io.Writer, p control.Preview) {
 func listCommand(a *cli.App) *cobra.Command {
 	return a.ListFlags(&cobra.Command{
 		Use: "ls", Short: "List previews", Example: "  gitswarm preview ls", Args: cobra.NoArgs,
-		Long: "List previews. STATE is the result of the commit in REVISION: building, starting, running, idle, stopped\n" +
+		Long: "List previews. STATE is the result of the commit in REVISION: building, starting, healthy, idle, stopped\n" +
 			"or failed. A line below the table tells if a preview has failed, or still serves an earlier commit.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			previews := []control.Preview{}

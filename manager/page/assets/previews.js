@@ -16,7 +16,7 @@ export function Previews() {
       <thead><tr><th>Name</th><th>State</th><th>Revision</th><th>Expires in</th><th>Stacks</th><th>URLs</th><th>Actions</th></tr></thead>
       <tbody>${previews.map((preview) => html`<tr key=${preview.source + preview.name}>
         <th scope="row">${preview.name}</th>
-        <td><${StatusBadge} word=${preview.state === "running" ? "healthy" : preview.state} label=${preview.state} />${preview.state === "failed" && html`<br />${preview.why}`}</td>
+        <td><${StatusBadge} word=${preview.state} />${preview.state === "failed" && html`<br />${preview.why}`}</td>
         <td><${Commit} stack=${{ preview }} revision=${preview.revision} /><br />
           ${preview.serving && preview.serving !== preview.revision && html`serves <${Commit} stack=${{ preview }} revision=${preview.serving} /><br />`}
           <${PullRequest} stack=${{ preview }} /></td>
