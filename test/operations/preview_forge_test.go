@@ -90,11 +90,12 @@ func (w *world) skipUnlessFollowing() exemption {
 func disagreement(text string, got listedPreview, head string) string {
 	named, serving := append(servedCommit.FindStringSubmatch(text), "", "")[1], swarm.Revision(got.Serving).Commit()
 	current := got.isUp() && serving == head
-	saysUp := strings.Contains(text, "preview is running") || strings.Contains(text, "preview is idle")
+	phrases := map[string]string{"healthy": "preview is running", "idle": "preview is idle"}
+	saysUp := strings.Contains(text, phrases["healthy"]) || strings.Contains(text, phrases["idle"])
 	switch {
 	case !strings.HasPrefix(serving, named), named == "" && got.isUp():
 		return fmt.Sprintf("names the commit %q, but the preview serves %.7q", named, serving)
-	case saysUp != current, current && !strings.Contains(text, "preview is "+got.State):
+	case saysUp != current, current && !strings.Contains(text, phrases[got.State]):
 		return fmt.Sprintf("does not agree that the preview is %s at %.7s, and that the head is %.7s", got.State, got.commit(), head)
 	case current && slices.ContainsFunc(got.URLs, func(url string) bool { return !strings.Contains(text, url) }):
 		return fmt.Sprintf("lacks one of the URLs %v", got.URLs)
