@@ -190,7 +190,11 @@ func (h *harness) decide(name swarm.StackName, decision swarm.Decision, hosts ..
 // finishRollout ends the rollout of a stack's accepted content in the given phase.
 func (h *harness) finishRollout(name swarm.StackName, phase swarm.Phase, hosts ...string) {
 	h.t.Helper()
-	h.decide(name, swarm.Decision{Rollout: &swarm.Rollout{ID: 1, To: h.stack(name).Accepted, Phase: phase}}, hosts...)
+	decision := swarm.Decision{Rollout: &swarm.Rollout{ID: 1, To: h.stack(name).Accepted, Phase: phase}}
+	if len(hosts) > 0 && len(h.Store.View().Tasks(name)) == 0 {
+		decision.Create = []swarm.Task{{ID: swarm.TaskID(name), Service: swarm.NewServiceID(name, "web")}}
+	}
+	h.decide(name, decision, hosts...)
 }
 
 // lead runs Lead until the test ends.

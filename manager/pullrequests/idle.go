@@ -18,7 +18,12 @@ func (r *Runner) stopIdle(ctx context.Context, view *store.View, watch *previews
 		return
 	}
 	routed := func(stack swarm.StackName) bool {
-		return slices.ContainsFunc(view.EndpointsOf(stack), func(e swarm.Endpoint) bool { return len(e.Routes) > 0 })
+		for task := range view.EachTask(stack) { // a service that was rolled back has no task, but may keep its route
+			if endpoint, _ := view.Endpoint(task.Service); len(endpoint.Routes) > 0 && task.Status.State.Live() {
+				return true
+			}
+		}
+		return false
 	}
 	busy := func(stack swarm.StackName) bool {
 		for task := range view.EachTask(stack) {
