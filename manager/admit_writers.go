@@ -72,8 +72,10 @@ func (r *renderer) writersAfter(ctx context.Context, p *proposal) (future guard.
 			continue
 		}
 		next, newest := revisions.Base(record).Content, record.Head.Content
+		// A preview is accepted whole or not at all, so a stack that it renames cannot stay as it is.
+		renamed := func(c *candidate) bool { return c.preview && c.former == record.Name }
 		switch {
-		case record.Removing, slices.Contains(p.dropped, record.Name),
+		case record.Removing, slices.Contains(p.dropped, record.Name), record.Preview != nil && slices.ContainsFunc(p.candidates, renamed),
 			slices.ContainsFunc(p.removed, func(r swarm.StackRecord) bool { return r.Name == record.Name }):
 			next, newest = "", ""
 		case record.Held() || record.AwaitsBuild():
