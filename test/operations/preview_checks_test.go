@@ -150,8 +150,12 @@ func (w *world) judgePreviews(view previewView) (all verdicts) {
 }
 
 func (w *world) noteSourcesAndExpiry() {
-	if w.previews.sources != w.sourceList() {
-		w.previews.sources = w.sourceList()
+	var sources string
+	for _, source := range w.status.Sources { // one whose environment changes keeps its previews and comments
+		sources += fmt.Sprintln(source.ID, source.Created.UnixNano())
+	}
+	if w.previews.sources != sources {
+		w.previews.sources = sources
 		w.expectNewSource()
 	}
 	for _, p := range w.previews.expected {

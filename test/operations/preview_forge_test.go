@@ -58,13 +58,13 @@ func (w *world) describePulls() (text string) {
 // judgeComment compares the comment of a pull request with `preview ls`.
 func (w *world) judgeComment(all *verdicts, p *pullRequest, got listedPreview) {
 	unsure, comments := skipIf(p.unsure, noSource), w.forge.commentsOn(p.number)
-	if len(comments) == 0 || len(comments) > p.formerComments+1 {
+	if comments = comments[p.formerComments:]; len(comments) != 1 {
 		unseen := cmp.Or(unsure, skipIf(!p.open, "the pull request was closed at once"), w.skipUnlessFollowing())
 		all.add("preview comment", fmt.Sprintf("pull request %d has %d comments", p.number, len(comments)),
 			skipIf(len(comments) == 0, unseen))
 		return
 	}
-	text := comments[len(comments)-1].previewPart()
+	text := comments[0].previewPart()
 	problem, offers := "", servedCommit.MatchString(text) || strings.Contains(text, "http://"+p.name())
 	switch {
 	case !p.open:
