@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"time"
 )
 
 // forgePull is what the forge knows about a pull request.
@@ -36,7 +37,8 @@ type comment struct {
 	ID   int    `json:"id"` // its index in forge.comments, plus one
 	Body string `json:"body"`
 
-	pull int
+	pull    int
+	created time.Time
 }
 
 func (f *forge) servePulls() {
@@ -52,7 +54,7 @@ func (f *forge) servePulls() {
 	f.handle("GET", "/pulls/{n}", func(number int, _ string) any { return f.pulls[number] })
 	f.handle("GET", "/issues/{n}/comments", func(number int, _ string) any { return f.commentsLocked(number) })
 	f.handle("POST", "/issues/{n}/comments", func(number int, body string) any {
-		f.comments, f.published = append(f.comments, comment{len(f.comments) + 1, body, number}), append(f.published, body)
+		f.comments, f.published = append(f.comments, comment{len(f.comments) + 1, body, number, time.Now()}), append(f.published, body)
 		return f.comments[len(f.comments)-1]
 	})
 	f.handle("PATCH", "/issues/comments/{n}", func(id int, body string) any {

@@ -153,6 +153,7 @@ func (w *world) noteSourcesAndExpiry() {
 	var sources string
 	for _, source := range w.status.Sources { // one whose environment changes keeps its previews and comments
 		sources += fmt.Sprintln(source.ID, source.Created.UnixNano())
+		w.previews.sourceAdded = source.Created
 	}
 	if w.previews.sources != sources {
 		w.previews.sources = sources

@@ -58,7 +58,8 @@ func (w *world) describePulls() (text string) {
 // judgeComment compares the comment of a pull request with `preview ls`.
 func (w *world) judgeComment(all *verdicts, p *pullRequest, got listedPreview) {
 	unsure, comments := skipIf(p.unsure, noSource), w.forge.commentsOn(p.number)
-	if comments = comments[p.formerComments:]; len(comments) != 1 {
+	comments = slices.DeleteFunc(comments, func(c comment) bool { return c.created.Before(w.previews.sourceAdded) })
+	if len(comments) != 1 {
 		unseen := cmp.Or(unsure, skipIf(!p.open, "the pull request was closed at once"), w.skipUnlessFollowing())
 		all.add("preview comment", fmt.Sprintf("pull request %d has %d comments", p.number, len(comments)),
 			skipIf(len(comments) == 0, unseen))

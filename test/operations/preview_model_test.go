@@ -25,6 +25,7 @@ type previews struct {
 	values      map[string]string // the preview that has each generated value, or "" for production
 	regenerated bool              // the user has replaced one
 	logged      string            // the state that the transcript shows
+	sourceAdded time.Time         // earlier comments are by sources that were removed
 
 	movedToBad        bool // the tag "moving" has referred to a broken image
 	productionHurried bool // a step since the last rest has changed production
@@ -313,7 +314,7 @@ func (w *world) expectNewSource() {
 		*want = preview{unsure: true}
 	}
 	for _, p := range w.previews.pulls {
-		p.formerComments, p.heads = len(w.forge.commentsOn(p.number)), []string{p.head}
+		p.heads = []string{p.head}
 		p.automatic, p.refused = false, false
 		if p.unsure = !p.qualifies() || !w.follows(w.treeOf(p.head)); !p.unsure {
 			w.expectAutomatic(p, w.expectedPreview(p.name()))

@@ -28,10 +28,9 @@ type pullRequest struct {
 	tree    repository   // the author's working tree
 	edits   [][]string   // that turn the first commit into the tree
 
-	formerComments int  // at most this many are by sources that were removed
-	automatic      bool // the cluster has tried to start its preview, and has not given it up since
-	refused        bool // its head cannot run in a preview
-	unsure         bool // its last change came while no source could act on it
+	automatic bool // the cluster has tried to start its preview, and has not given it up since
+	refused   bool // its head cannot run in a preview
+	unsure    bool // its last change came while no source could act on it
 }
 
 type pullCommit struct {
