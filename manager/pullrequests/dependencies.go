@@ -3,10 +3,12 @@ package pullrequests
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/previewenv"
 	"github.com/gitswarm/gitswarm/manager/internal/holds"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -153,4 +155,35 @@ func (a *applier) leaveOut(m *member, reason string) {
 // be older than the tracked branch's.
 func (a *applier) deploysAfter(m *member) []swarm.StackName {
 	return holds.Dependencies(cmp.Or(a.discovered.Deploy, a.tracked.Deploy), m.Stack)
+}
+
+// predecessors returns the members that must be deployed before m. There are none if one of them takes over a
+// volume that m runs with, because it cannot start before m has stopped using that volume.
+func (a *applier) predecessors(ctx context.Context, m *member) ([]swarm.StackName, error) {
+	after := slices.DeleteFunc(a.deploysAfter(m), func(name swarm.StackName) bool { return a.member(name) == nil })
+	record, _ := a.view.Stack(cmp.Or(a.former(m.found), previewenv.StackName(a.order.Name, m.Stack)))
+	content := cmp.Or(record.Healthy.Content, record.Accepted.Content)
+	if len(after) == 0 || content == "" {
+		return after, nil
+	}
+	running, err := a.content(ctx, content)
+	if err != nil {
+		return nil, fmt.Errorf("read stack %s: %w", record.Name, err)
+	}
+	takesOver := func(taken swarm.Volume) bool {
+		return slices.ContainsFunc(running.Volumes, func(v swarm.Volume) bool {
+			return !v.External && v.Name == swarm.ServiceID(taken.Was).Name() && !m.declares(v.Name)
+		})
+	}
+	for _, name := range after {
+		if first := a.member(name).loaded; first != nil && slices.ContainsFunc(first.Stack.Volumes, takesOver) {
+			return nil, nil
+		}
+	}
+	return after, nil
+}
+
+// declares reports whether the commit's version of the stack has a volume of its own with this name.
+func (m *member) declares(volume string) bool {
+	return m.loaded != nil && slices.ContainsFunc(m.loaded.Stack.Volumes, func(v swarm.Volume) bool { return v.Name == volume && !v.External })
 }

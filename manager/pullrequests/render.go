@@ -70,7 +70,9 @@ func (a *applier) render(ctx context.Context, preview *swarm.Preview) ([]store.A
 			}
 			rejections = append(rejections, lines...)
 		}
-		m.After = slices.DeleteFunc(a.deploysAfter(m), func(name swarm.StackName) bool { return a.member(name) == nil })
+		if m.After, err = a.predecessors(ctx, m); err != nil {
+			return nil, err
+		}
 		rendered.Preview, rendered.Gated = preview, len(m.After) > 0
 		stacks = append(stacks, rendered)
 	}
