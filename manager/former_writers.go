@@ -29,6 +29,9 @@ func (s *clusterState) formerWriters(ctx context.Context, view *store.View, stac
 		return slices.ContainsFunc(w.Spec.Mounts, func(m swarm.Mount) bool { return len(view.CopiesOf(swarm.VolumeID(m.WrittenData(w.Stack)))) > 0 })
 	})
 	for record := range view.EachStack() {
+		if record.Preview != nil && record.Removing && len(view.Tasks(record.Name)) == 0 {
+			continue // it cannot return, and its record may remain until this rollout has left its network
+		}
 		if record.Leaves() && record.Joint.MayReturn() {
 			healthy, err := s.content(ctx, record.Healthy.Content)
 			if err != nil {
