@@ -305,3 +305,15 @@ func TestUntrustedStackMayUseOnlyKnownRegistries(t *testing.T) {
 		equal(t, "Elsewhere("+image+")", got, want)
 	}
 }
+
+func TestRequestOutlastsTheBuildsThatEndMeanwhile(t *testing.T) {
+	run(t, func(t *testing.T, h *harness) {
+		builds := 8
+		h.onRender = func(s *store.AcceptStack) {
+			if builds > 0 {
+				builds, s.Version = builds-1, 1 // the record has changed since it was read
+			}
+		}
+		equal(t, "stacks", h.start("pr-1", 0, "shop").Stacks, names{"pr-1-shop"})
+	})
+}

@@ -131,8 +131,9 @@ func (r *Runner) lock(ctx context.Context, source swarm.SourceID, name string) (
 	}
 }
 
-// maxAttempts bounds how often a request is rendered while its stacks change, as they do when a build ends.
-const maxAttempts = 3
+// maxAttempts bounds how often a request is rendered while its stacks change. Each build that ends and each
+// step of a rename costs one, and giving up would fail the commit's status.
+const maxAttempts = 20
 
 // ApplyPreview starts a preview or updates it in place. Its stacks are accepted atomically.
 func (r *Runner) ApplyPreview(ctx context.Context, order control.PreviewOrder, by string) (control.PreviewLogin, error) {
