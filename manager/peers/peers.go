@@ -39,13 +39,13 @@ type Peers struct {
 	heard wire.Discovered // managers that announced themselves on this machine's network
 
 	mu      sync.Mutex
-	clients map[string]*wire.Client // by address
+	clients map[string]*wire.Client // by address; nil after Close
 }
 
 // New returns peers that are not connected yet.
 func New(config Config) *Peers { return &Peers{config: config, clients: make(map[string]*wire.Client)} }
 
-// Close ends the connections, but for raft's.
+// Close ends all connections except Raft's. Later calls fail instead of connecting again.
 func (p *Peers) Close() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -53,7 +53,7 @@ func (p *Peers) Close() error {
 	for _, client := range p.clients {
 		errs = append(errs, client.Close())
 	}
-	clear(p.clients)
+	p.clients = nil
 	return errors.Join(errs...)
 }
 
@@ -68,6 +68,9 @@ func (p *Peers) Dial(ctx context.Context, address string) (net.Conn, error) {
 func (p *Peers) client(address string) (*wire.Client, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.clients == nil {
+		return nil, fmt.Errorf("connect to manager %s: %w", address, net.ErrClosed)
+	}
 	if client := p.clients[address]; client != nil {
 		return client, nil
 	}

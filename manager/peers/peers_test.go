@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"io"
 	"math/rand/v2"
 	"net"
@@ -58,6 +59,19 @@ func TestALargeBlobComesInPieces(t *testing.T) {
 	}
 	if err := near.Give(t.Context(), digest, io.Discard); err != nil {
 		t.Errorf("what came is not whole: %v", err)
+	}
+}
+
+func TestCallAfterCloseOpensNoConnection(t *testing.T) {
+	others := New(Config{DialWire: func(context.Context, string) (net.Conn, error) {
+		t.Error("a connection was opened")
+		return nil, io.EOF
+	}})
+	if err := others.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := others.ReadIndex(t.Context(), "m2"); !errors.Is(err, net.ErrClosed) {
+		t.Errorf("got %v, want %v", err, net.ErrClosed)
 	}
 }
 
