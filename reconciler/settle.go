@@ -136,6 +136,11 @@ func (s *step) sweep() bool {
 // somebody will ask.
 func (s *changes) discard(st *replica) bool {
 	if s.leavesLater(st) {
+		for _, t := range st.tasks {
+			if t.Desired == swarm.DesiredDrain { // by a move; it holds up the other members until it has stopped
+				s.push(t, swarm.DesiredStop)
+			}
+		}
 		return false
 	}
 	return s.discardNow(st)
