@@ -86,12 +86,14 @@ func (s *judgement) restarting() string {
 
 // failFirstDeployment fails the rollout of a stack that has never been healthy. If a node rejected
 // a task, for example because of a missing executable, the revision is quarantined as in any other
-// failed rollout.
+// failed rollout. The same applies if a service fails requests that its previous version still serves.
 func (s *step) failFirstDeployment(f *failure) {
 	rejected := f.replica.any(func(t *task) bool {
 		return t.Status.State == swarm.TaskRejected && s.failed(f.replica.service, f.replica, t)
 	})
-	if f.environment || rejected {
+	sv := f.replica.service
+	regressed := s.failedVerification(sv) != nil && slices.ContainsFunc(sv.replicas, s.servesOlderVersion)
+	if f.environment || rejected || regressed {
 		s.endAsFailed(f)
 		return
 	}
@@ -114,7 +116,26 @@ func (s *situation) recovering() bool {
 // deployment failed. A replica that still serves an older revision is left unchanged until the next
 // rollout.
 func (s *judgement) continuesStartup(st *replica) bool {
-	return s.recovering() && s.mine(st, false, s.view.Record.Suspended == "" && s.blocked(st.service) == "")
+	free := s.view.Record.Suspended == "" && s.blocked(st.service) == ""
+	return s.recovering() && !s.defersReplacement(st) && s.mine(st, false, free)
+}
+
+func (s *comparison) servesOlderVersion(st *replica) bool {
+	return st.any(func(t *task) bool { return t.staying() && t.healthy() && !s.same(t, st.service.goal()) })
+}
+
+// defersReplacement reports whether a replica keeps its older version although the new one is ready to replace
+// it. Only a rollout compares their responses, so the new one stops until the next rollout.
+func (s *judgement) defersReplacement(st *replica) bool {
+	sv, goal := st.service, st.service.goal()
+	if s.verification(sv) == nil || !s.servesOlderVersion(st) {
+		return false
+	}
+	if keeper := s.keeper(st, goal); keeper != nil {
+		return keeper.healthy() && s.passedMonitor(sv, keeper)
+	}
+	last := st.newest(func(t *task) bool { return s.same(t, goal) })
+	return last != nil && last.asked()
 }
 
 // recovered reports whether every started replica has completed or has been healthy for its monitor
@@ -139,5 +160,5 @@ func (s *judgement) replicaRecovered(st *replica) bool {
 		return !sv.ends && keeper.healthy() && keeper.Status.Incomplete == "" && s.passedMonitor(sv, keeper)
 	}
 	attempted := st.any(func(t *task) bool { return s.same(t, goal) })
-	return s.satisfied(st, goal) || !attempted && !s.continuesStartup(st)
+	return s.satisfied(st, goal) || s.defersReplacement(st) || !attempted && !s.continuesStartup(st)
 }

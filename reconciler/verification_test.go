@@ -249,6 +249,36 @@ func TestFirstDeploymentFailsUntilItServes(t *testing.T) {
 	}
 }
 
+func TestStackThatWasNeverHealthyKeepsTheVersionThatServes(t *testing.T) {
+	const web = "web image=web:1 port=80 order=start-first "
+	s := newSite()
+	s.root, s.acts = fails(500, forever), []act{parseAct(t, "crash:1: dies after 1s exit 1")}
+	servesOnlyGood := func(when string) {
+		t.Helper()
+		for range 120 {
+			s.tick()
+		}
+		var versions []string
+		for _, task := range s.tasks {
+			if task.Service.Name() == "web" && task.Status.State.Live() {
+				versions = append(versions, s.specs[task.Spec].Env["V"])
+			}
+		}
+		if len(versions) != 1 || versions[0] != "good" || s.record.Rollout.Phase != swarm.PhaseFailed {
+			t.Fatalf("%s, web runs %q:\n%s", when, versions, &s.out)
+		}
+	}
+	s.deploy(t, web+"env=good\nworker image=crash:1", time.Hour)
+	s.deploy(t, web+"env=bad\nworker image=crash:1", time.Hour)
+	servesOnlyGood("while the worker crashes")
+
+	id := s.deploy(t, web+"env=bad\nworker image=worker:1", time.Hour).ID
+	servesOnlyGood("after the worker's repair")
+	if s.record.Rollout.ID != id || len(s.record.Quarantine) != 1 {
+		t.Errorf("want the bad version quarantined:\n%s", &s.out)
+	}
+}
+
 func TestBackgroundErrorsCauseNoRollback(t *testing.T) {
 	random := rand.New(rand.NewPCG(5, 6))
 	for _, rate := range []float64{0.02, 0.2} {
