@@ -23,10 +23,35 @@ func (s Snapshot) unreachable(r swarm.StackRecord, service swarm.Service) (cause
 			return fmt.Sprintf("node %s does not serve %s: %s", s.Hostname(node.ID), id.Name(), node.Description.Unserved.Reason), false
 		}
 	}
-	if cause := cmp.Or(s.firewalled(r, service), s.lacksProxy(r, service), s.incompleteData(r, service)); cause != "" {
+	if cause := cmp.Or(s.firewalled(r, service), s.lacksProxy(r, service), s.incompleteData(r, service), s.lacksDomain(r, service)); cause != "" {
 		return cause, true
 	}
 	return s.failsRequests(r, service)
+}
+
+// lacksDomain names a domain that a failed rollout has left with the service that was to give it up, or returns "".
+func (s Snapshot) lacksDomain(r swarm.StackRecord, service swarm.Service) string {
+	if r.Rollout.Phase != swarm.PhaseFailed {
+		return ""
+	}
+	id := swarm.NewServiceID(r.Name, service.Name)
+	for _, route := range service.Routes {
+		for _, host := range route.Rule.Hosts() {
+			if owners := s.servicesOfDomain(host); len(owners) > 0 && !slices.Contains(owners, id) {
+				return fmt.Sprintf("%s: %s still leads to %s, because the rollout failed", service.Name, host, owners[0])
+			}
+		}
+	}
+	return ""
+}
+
+func (s Snapshot) servicesOfDomain(host string) (ids []swarm.ServiceID) {
+	for _, e := range s.Endpoints {
+		if slices.ContainsFunc(e.Routes, func(route swarm.Route) bool { return slices.Contains(route.Rule.Hosts(), host) }) {
+			ids = append(ids, e.Service)
+		}
+	}
+	return ids
 }
 
 // unservedProblem reports the services for which a node failed to configure networking.
