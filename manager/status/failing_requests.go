@@ -54,8 +54,12 @@ func (s Snapshot) failingRequests(id swarm.ServiceID, route string) (f failingRe
 
 // describeFailing returns, for example, "40% of requests fail on m2".
 func (s Snapshot) describeFailing(f failingRequests) string {
-	if f.Percent == 0 {
+	switch {
+	case f.Percent > 0:
+	case f.Root.Failed():
 		return f.Root.String()
+	default: // a node keeps its report until the route has worked for a while
+		return "requests failed until a moment ago"
 	}
 	text := fmt.Sprintf("%d%% of requests fail", f.Percent)
 	if len(f.nodes) < len(s.Nodes) {

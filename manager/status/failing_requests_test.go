@@ -20,6 +20,7 @@ func TestFailingRequestsAreExplainedAndColorTheirRoute(t *testing.T) {
 		{swarm.FailingRoute{Percent: 20}, "web: 20% of requests fail", accessLog, RuntimeDegraded},
 		{swarm.FailingRoute{Percent: 100}, "web: 100% of requests fail", accessLog, RuntimeDown},
 		{swarm.FailingRoute{Root: swarm.RootResponse{URL: "shop/", Status: 500}}, "web: shop/ returns 500", "gitswarm logs shop/web", RuntimeDown},
+		{swarm.FailingRoute{}, "web: requests failed until a moment ago", "gitswarm logs shop/web", RuntimeDegraded},
 	} {
 		c.report.Service, c.report.Route, c.report.Since = "shop/web", "site", now.Add(-2*time.Minute)
 		s := Snapshot{
