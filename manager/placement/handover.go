@@ -158,6 +158,13 @@ func (h *handovers) served(r swarm.StackRecord) (all []claim) {
 	return all
 }
 
+// proven returns the claims that a stack serves with its healthy revision. With a grant to share a domain, it
+// serves that from the start of a rollout, which may yet fail.
+func (h *handovers) proven(r swarm.StackRecord) []claim {
+	served := h.served(r)
+	return except(served, except(served, h.wanted(r.Name, h.content(r.Healthy))))
+}
+
 // exclusive reports whether two stacks cannot have the claims of a move at the same time.
 func (h *handovers) exclusive(m move) bool {
 	if m.to.host == "" || m.to.host != m.from.host {
@@ -212,7 +219,7 @@ func (h *handovers) outgoing(dropped ...claim) (all []move) {
 			continue
 		}
 		wanted := append(h.wanted(other.Name, h.content(other.Head)), h.wanted(other.Name, h.content(other.Accepted))...)
-		moves := h.moves(dropped, except(wanted, h.served(*other))...)
+		moves := h.moves(dropped, except(wanted, h.proven(*other))...)
 		all = append(all, slices.DeleteFunc(moves, func(m move) bool { return !h.canMove(m, other) || h.ceded(m) })...)
 	}
 	return all

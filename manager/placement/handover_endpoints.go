@@ -90,7 +90,7 @@ func (h *handovers) hidesSharedDomain(c claim) bool {
 	stops := h.stack.Record.Leaves() || !h.runs(c.service, swarm.TaskHealthy)
 	return c.host != "" && stops && slices.ContainsFunc(h.others(), func(other claim) bool {
 		return other.overlaps(c) && h.runs(other.service, swarm.TaskHealthy)
-	})
+	}) && (!h.runs(c.service, swarm.TaskHealthy) || len(h.outgoing(c)) == 0)
 }
 
 // ReleaseSharedDomains takes from a stack that is being removed the routes that would hide another stack's.
