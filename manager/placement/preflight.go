@@ -134,6 +134,10 @@ func (p *Placer) missingNetworks(all pendingNetworks, stackView reconciler.View)
 				"Restore the old name in both stacks, and move them to a cluster network first", id.Flat(), stack))
 			continue
 		}
+		if owned && owner.Name != stackView.Record.Name && owner.Problem != nil { // a cluster network would take the name for good
+			found = append(found, fmt.Sprintf("join network %s: the newest commit of stack %s is not deployed. Run `gitswarm status %[2]s` for details", id.Flat(), stack))
+			continue
+		}
 		missing := "network not found"
 		if owned {
 			missing = fmt.Sprintf("network not found, and stack %s has no network %s", stack, own)
