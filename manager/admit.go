@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
+	"github.com/gitswarm/gitswarm/internal/previewenv"
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -169,6 +170,10 @@ func (r *renderer) write(ctx context.Context, p *proposal, command store.Command
 	if len(p.approved) > 0 {
 		command.Change = cmp.Or(command.Change, &changelog.Request{})
 		command.Change.Plan, command.Change.Risks = p.consent.plan, p.approved
+	}
+	if endsApply(view, command.AcceptStacks) && r.store.Speaks(previewenv.Level) {
+		command.Change = cmp.Or(command.Change, &changelog.Request{})
+		command.Change.EndsApply = true
 	}
 	_, err := r.store.Propose(ctx, r.store.Recorded(command))
 	return err

@@ -225,3 +225,11 @@ func (c *candidate) holdForApplied() {
 	}
 	c.problem = &swarm.Problem{Kind: swarm.ProblemApplied, Text: text}
 }
+
+// endsApply reports whether a command, which may be nil, lets an applied stack follow git again.
+func endsApply(view *store.View, accept *store.AcceptStacks) bool {
+	return accept != nil && slices.ContainsFunc(accept.Stacks, func(s store.AcceptStack) bool {
+		record, _ := view.Stack(s.Name)
+		return manual.IsAccepted(record) && s.Applied == nil && s.Problem == nil
+	})
+}

@@ -157,6 +157,10 @@ type Request struct {
 	RollsBack bool `cbor:"5,keyasint,omitempty"` // the command is a retry that was requested as a rollback
 
 	Parts []Part `cbor:"6,keyasint,omitempty"` // of a new commit, for stacks that the command does not update
+
+	// EndsApply means that a stack follows git again. Its commit then gets a change of its own, even if an older
+	// change of variables is still open and follows the same rollout.
+	EndsApply bool `cbor:"560,keyasint,omitempty"`
 }
 
 // Settlement is the leader's verdict on a part whose cause is Settling.

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
+	"github.com/gitswarm/gitswarm/manager/internal/manual"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -28,7 +29,11 @@ func (ch *change) trackChanges(before *View, c Command) error {
 	for _, name := range slices.Sorted(maps.Keys(ch.marks.stacks)) {
 		old, _ := before.Stack(name)
 		stack := ch.stackState(name)
-		if kind, part := changelog.Unrecorded(old, stack.StackRecord, ch.followed(stack, name)); part != nil {
+		open := ch.view().OpenChanges(name)
+		if c.Change != nil && c.Change.EndsApply && manual.IsAccepted(old) {
+			open = slices.DeleteFunc(open, func(c changelog.Change) bool { return c.Kind == changelog.Variables })
+		}
+		if kind, part := changelog.Unrecorded(old, stack.StackRecord, followed(open, stack, name)); part != nil {
 			resumed = withPart(resumed, changelog.Change{Kind: kind, Source: stack.Of(), Revision: part.To.Revision}, part)
 		}
 	}
@@ -101,9 +106,9 @@ func (ch *change) stackState(name swarm.StackName) changelog.Stack {
 	return changelog.Stack{StackRecord: record, Variables: ch.variables(record.Source, name, false)}
 }
 
-// followed returns a stack's open parts as they are after the command.
-func (ch *change) followed(stack changelog.Stack, name swarm.StackName) (parts []changelog.Part) {
-	for _, open := range ch.view().OpenChanges(name) {
+// followed returns a stack's parts of open changes as they are after the command.
+func followed(changes []changelog.Change, stack changelog.Stack, name swarm.StackName) (parts []changelog.Part) {
+	for _, open := range changes {
 		parts = append(parts, changelog.Follow(open.Kind, *open.Part(name), stack))
 	}
 	return parts
@@ -116,7 +121,7 @@ func (ch *change) followChanges(c Command, name swarm.StackName) {
 		return
 	}
 	newest := changes[len(changes)-1].ID
-	for i, part := range ch.followed(ch.stackState(name), name) {
+	for i, part := range followed(changes, ch.stackState(name), name) {
 		if c.Operate != nil && c.Operate.Approve != "" && c.Operate.Approve == part.Approval.Plan {
 			part.Approval.By, part.Approval.At = ch.by, ch.now
 		}

@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"sync"
 
+	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/previewenv"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -400,6 +401,7 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[Command]("SetPreviewAccess"): previewenv.Level,
 		fieldOf[row]("Preview"):              previewenv.Level,
 
+		fieldOf[changelog.Request]("EndsApply"): previewenv.Level,
 		fieldOf[NoteForge]("PreviewContext"):    previewenv.Level,
 		fieldOf[swarm.Source]("PreviewContext"): previewenv.Level,
 		fieldOf[swarm.Review]("Declined"):       previewenv.Level,

@@ -15,3 +15,8 @@ func ApplyRefused(record swarm.StackRecord) bool {
 func Held(record swarm.StackRecord) bool {
 	return record.Applied != nil && record.Held() && record.Head.Revision.Branch() == AppliedRef
 }
+
+// IsAccepted reports whether a stack's accepted revision is one of applied files, even if it follows git again.
+func IsAccepted(record swarm.StackRecord) bool {
+	return record.Accepted.Revision.Branch() == AppliedRef
+}
