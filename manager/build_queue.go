@@ -8,6 +8,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/manager/internal/builds"
+	"github.com/gitswarm/gitswarm/manager/internal/unreviewed"
 	"github.com/gitswarm/gitswarm/manager/previews"
 	"github.com/gitswarm/gitswarm/manager/registry"
 	"github.com/gitswarm/gitswarm/manager/sources"
@@ -47,6 +48,9 @@ func (m *Manager) BuildLog(ctx context.Context, id string, follow bool, w io.Wri
 
 // baseImage checks an image that a Dockerfile names, and tells the node how to pull it.
 func (r *renderer) baseImage(ctx context.Context, build swarm.Build, image string) (pull swarm.PullRequest, err error) {
+	if build.Preview != "" {
+		ctx = unreviewed.Mark(ctx)
+	}
 	if err := r.checkBaseImage(ctx, build, image); err != nil {
 		return pull, err
 	}

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose/routes"
+	"github.com/gitswarm/gitswarm/manager/internal/unreviewed"
 	"github.com/gitswarm/gitswarm/manager/registry"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -21,6 +22,9 @@ const maxConcurrentResolves = 8
 // previous digest, so editing a comment in a stack that uses `:latest` restarts nothing and does
 // not contact the registry.
 func (r *renderer) resolve(ctx context.Context, _ *proposal, c *candidate) {
+	if c.preview || c.unmerged {
+		ctx = unreviewed.Mark(ctx)
+	}
 	if r.resolveBuilds(ctx, c); c.stack == nil {
 		return
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // Tag returns what an image's tag pointed to when a registry was asked last: for a commit,
-// a plan or a retry. It asks none.
+// a plan of the tracked branch or a retry. It asks none.
 func (s *clusterState) Tag(image string) (swarm.Digest, bool) { return s.registry.Known(image) }
 
 // Moved names the images of a stack's newest commit whose tags point to something

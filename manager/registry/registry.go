@@ -25,6 +25,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/testhook"
 	"github.com/gitswarm/gitswarm/internal/util/netutil/retryafter"
+	"github.com/gitswarm/gitswarm/manager/internal/unreviewed"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -155,7 +156,7 @@ func (c *Client) Resolve(ctx context.Context, image, platform string) (Image, er
 		return Image{}, fmt.Errorf("resolve image %q: platform %q: %w", image, platform, err)
 	}
 
-	key := at.Name() + " " + platform
+	key := tagKey(ctx, at) + " " + platform
 	answers := c.flights.DoChan(key, func() (any, error) {
 		// Others may wait for the same answer when this caller gives up.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
@@ -203,6 +204,7 @@ func (c *Client) Auth(ctx context.Context, image string) (user, password string,
 func (c *Client) Forget(image string) {
 	if ref, err := parse(image); err == nil {
 		c.tags.Remove(ref.Name())
+		c.tags.Remove(unreviewedPrefix + ref.Name())
 	}
 }
 
@@ -257,12 +259,22 @@ func (c *Client) resolve(ctx context.Context, ref, at name.Reference, platform v
 	return image, nil
 }
 
+const unreviewedPrefix = "unreviewed "
+
+// tagKey separates the lookups of previews and plans, so that they do not change what Known reports.
+func tagKey(ctx context.Context, ref name.Reference) string {
+	if unreviewed.Is(ctx) {
+		return unreviewedPrefix + ref.Name()
+	}
+	return ref.Name()
+}
+
 // digest finds what a name stands for now. A digest stands for itself.
 func (c *Client) digest(ctx context.Context, ref, at name.Reference) (v1.Hash, error) {
 	if _, ok := ref.(name.Digest); ok {
 		return parseDigest(ref.Identifier())
 	}
-	if known, ok := c.tags.Get(ref.Name()); ok && time.Since(known.at) < tagKept {
+	if known, ok := c.tags.Get(tagKey(ctx, ref)); ok && time.Since(known.at) < tagKept {
 		return known.digest, nil
 	}
 
@@ -285,7 +297,7 @@ func (c *Client) digest(ctx context.Context, ref, at name.Reference) (v1.Hash, e
 	if _, err := parseDigest(found.String()); err != nil {
 		return v1.Hash{}, err
 	}
-	c.tags.Add(ref.Name(), tag{digest: found, at: time.Now()})
+	c.tags.Add(tagKey(ctx, ref), tag{digest: found, at: time.Now()})
 	return found, nil
 }
 
