@@ -131,17 +131,19 @@ func apply(ctx context.Context, a *cli.App, request control.PreviewRequest, wait
 	stderrApp := *a
 	stderrApp.Stdout = a.Stderr // stdout is reserved for the preview's URLs
 	err = cli.AwaitGoal(ctx, &stderrApp, goal, wait.Timeout)
-	if _, ended := errors.AsType[*cli.ExitError](err); err == nil || ended {
-		return cmp.Or(superseded(ctx, a, preview), err)
+	if _, ended := errors.AsType[*cli.ExitError](err); err != nil && !ended {
+		return err
 	}
-	return err
+	var previews []control.Preview
+	if listErr := a.Get(ctx, "/v1/previews", nil, &previews); listErr != nil {
+		return cmp.Or(err, fmt.Errorf("check which commit preview %s runs: %w", preview.Name, listErr))
+	}
+	return cmp.Or(superseded(previews, preview), err)
 }
 
 // superseded returns an error if another request has given the preview another commit. The result of
 // waiting for its stacks is then that of the other commit.
-func superseded(ctx context.Context, a *cli.App, applied control.Preview) error {
-	var previews []control.Preview
-	_ = a.Get(ctx, "/v1/previews", nil, &previews) // if this fails, the result of the wait stands
+func superseded(previews []control.Preview, applied control.Preview) error {
 	for _, p := range previews {
 		own, current := swarm.Revision(applied.Revision), swarm.Revision(p.Revision)
 		if p.Name == applied.Name && p.Source == applied.Source && current.Commit() != own.Commit() {
