@@ -110,7 +110,8 @@ func (c *candidate) formerPreviewVolume(view *store.View, volume swarm.Volume) s
 	name, names := swarm.NewVolumeID(stack, was.Name()), ownership.Names(view.VolumeNames())
 	id, own := names.Resolve(name), names.Resolve(swarm.NewVolumeID(c.found.Name, volume.Name))
 	holder, _ := view.Stack(names.Owner(id))
-	if !c.inPreviewWith(holder) || holder.Removing || !hasData(view, id) || own != id && hasData(view, own) {
+	available := c.inPreviewWith(holder) && !holder.Removing && hasData(view, id)
+	if hasOwnData := own != id && hasData(view, own); !available || hasOwnData {
 		return ""
 	}
 	return name
