@@ -235,6 +235,7 @@ func (w *world) difference(r repository, stack string) string {
 	for _, c := range w.of(stack) {
 		s, exists := services[strings.TrimPrefix(c.service(), stack+"/")]
 		switch {
+		case !exists && w.belongsToRenamedStack(c):
 		case !exists:
 			return c.service() + " still runs"
 		case c.env["LEVEL"] != s["level"]:
@@ -250,6 +251,17 @@ func (w *world) difference(r repository, stack string) string {
 		}
 	}
 	return ""
+}
+
+// belongsToRenamedStack reports whether a container is part of a stack that was rolled back across its rename. Its
+// environment has the former name, which git may have given to a new stack since.
+func (w *world) belongsToRenamedStack(c container) bool {
+	return slices.ContainsFunc(w.status.Stacks, func(st api.Stack) bool {
+		_, commit, _ := strings.Cut(st.Running, "sha1:")
+		running := w.commits[commit]
+		_, hasName := running.stacks[st.Name]
+		return w.git.stacks[st.Name].was == c.stack() && !hasName && running.services()[c.service()] != nil
+	})
 }
 
 // checkPassword verifies that a stored variable stays in the containers once it has arrived.

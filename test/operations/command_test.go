@@ -14,6 +14,7 @@ import (
 type command struct {
 	invocation
 	result
+	step     int             // how many lines of the script had begun
 	name     string          // such as "volume move"
 	operands []string        // what follows the name
 	volumes  []string        // that existed before it
@@ -71,7 +72,7 @@ func splitCommand(args []string) (name string, operands []string) {
 // run runs a command and checks its effect. In a script, upper-case words stand for values that differ
 // between runs, and "<TEXT" is standard input. It returns nil if a value is not available.
 func (w *world) run(in invocation) *command {
-	c := &command{invocation: in}
+	c := &command{invocation: in, step: len(w.script)}
 	if c.args = w.expand(c); c.args == nil || c.node != "" && !slices.Contains(w.nodes, c.node) {
 		return nil
 	}

@@ -283,7 +283,7 @@ func (g *generator) react() bool {
 			subjects = append(subjects, p.Subject)
 		}
 	}
-	justRan := g.last != nil && strings.Contains(g.script[len(g.script)-1], "gitswarm ")
+	justRan := g.last != nil && g.last.step == len(g.script) && strings.Contains(g.script[len(g.script)-1], "gitswarm ")
 	justRan = justRan && !strings.HasPrefix(g.script[len(g.script)-2], "meanwhile ") // its advice may be about the other command, which is over
 	switch {
 	case justRan && g.last.is("stack apply") && g.last.exit == 6 && g.chance(70):
