@@ -66,6 +66,14 @@ func (b *Builder) Throttle() swarm.BuildThrottle {
 // ClearCache removes the build cache, except for the part that a running build uses.
 func (b *Builder) ClearCache() { b.freeCache(func() bool { return true }) }
 
+// makeSpareCaches prepares build caches for new previews until ctx ends. The Builder may be nil.
+func (b *Builder) makeSpareCaches(ctx context.Context) error {
+	if b != nil && b.custom == nil {
+		b.runner.MakeSpares(ctx)
+	}
+	return nil
+}
+
 // removePreviewCache removes the build cache of a preview's stack. The Builder may be nil.
 func (b *Builder) removePreviewCache(ctx context.Context, scope string) error {
 	if b == nil || b.custom != nil {

@@ -197,6 +197,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	group.Go(func() error { return a.goOnAlone(ctx) })
 	group.Go(func() error { return a.reportWaitingPreviews(ctx) })
 	group.Go(func() error { return a.routeHealth.Run(ctx) })
+	group.Go(func() error { return a.config.Builder.makeSpareCaches(ctx) })
 	a.begin()
 
 	err := group.Wait()

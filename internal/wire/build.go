@@ -20,7 +20,9 @@ type BuildRequest struct {
 	Scope    string            `cbor:"6,keyasint,omitempty"` // any text; only builds with equal scopes share a cache
 	Preview  bool              `cbor:"7,keyasint,omitempty"` // its cache is evicted first, and it gets no proxy password
 
-	Seed   string `cbor:"540,keyasint,omitempty"` // of a preview: the production scope whose cache is copied if Scope has none
+	// Seed is the production scope that previews start from. A preview's build copies that cache if Scope has
+	// none. After any build, the node prepares a copy for the next preview.
+	Seed   string `cbor:"540,keyasint,omitempty"`
 	Upload bool   `cbor:"541,keyasint,omitempty"` // the files are not from git
 
 	// The dispatcher sets these from the cluster state.

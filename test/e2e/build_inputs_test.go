@@ -134,6 +134,11 @@ func TestBuildOfPreviewIsIsolatedFromProduction(t *testing.T) {
 		"gitswarm.yaml":     "previews: {host: \"{name}.{host}\", images: [\"REGISTRY/base\"]}\n",
 		"shop/compose.yaml": "services: {web: {build: ../src, x-gitswarm: {http: {host: shop.example.org, port: 8080}}, " + instant + "}}\n", "src/Dockerfile": cached, "src/version": "a",
 	}), 0)
+	caches := func(pattern string) int {
+		found, _ := filepath.Glob(filepath.Join(w.Dir, "data", "build-cache", pattern))
+		return len(found)
+	}
+	w.until("a copy of production's cache is ready", func() bool { return caches("[0-9a-f]*.next") == 1 })
 	preview := func(want int, files map[string]string) string {
 		w.propose("feature", files)
 		return w.run(want, "preview", "apply", "--name", "pr-1", "--ref", "feature", "--wait", "--timeout", "90s")
@@ -152,11 +157,7 @@ func TestBuildOfPreviewIsIsolatedFromProduction(t *testing.T) {
 	w.run(0, "preview", "apply", "--name", "pr-2", "--ref", "copycat", "--wait", "--timeout", "90s")
 	w.expectBuilt("a preview repeats the step that had the secret", "pr-2-shop/web", "c", 6)
 
-	caches := func() []string {
-		found, _ := filepath.Glob(filepath.Join(w.Dir, "data", "build-cache", "*.preview"))
-		return found
-	}
-	w.until("both previews have a cache", func() bool { return len(caches()) == 2 })
+	w.until("both previews have a cache", func() bool { return caches("*.preview") == 2 })
 	w.run(0, "preview", "rm", "pr-1")
-	w.until("a removed preview has no cache", func() bool { return len(caches()) == 1 })
+	w.until("a removed preview has no cache", func() bool { return caches("*.preview") == 1 })
 }

@@ -132,7 +132,7 @@ func (a *attempt) buildImage(ctx context.Context) (swarm.ImageFacts, error) {
 	service := a.build.Services[0]
 	request := wire.BuildRequest{
 		Image: swarm.BuiltImageName(service.Stack(), service.Name()), Time: a.build.Queued,
-		Scope: cacheScope(a.build), Preview: a.build.Preview != "", Seed: seedScope(a.Store.View(), a.build), Upload: a.build.Upload != "",
+		Scope: cacheScope(a.build), Preview: a.build.Preview != "", Seed: a.seedScope(), Upload: a.build.Upload != "",
 	}
 	if err := a.loadInputs(ctx, &request); err != nil {
 		return swarm.ImageFacts{}, err

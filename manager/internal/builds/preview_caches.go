@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/internal/previewenv"
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -33,12 +34,30 @@ func productionBuild(state State, source swarm.SourceID, preview string, service
 	return found
 }
 
-// seedScope names the cache that a build starts from if its own does not exist yet, or returns "".
-func seedScope(state State, build swarm.Build) string {
-	if production := productionBuild(state, build.Source, build.Preview, build.Services[0]); production.ID != "" {
+// seedScope names the cache that previews of the build's stack start from, or returns "" if there are none.
+func (a *attempt) seedScope() string {
+	build := a.build
+	if build.Preview == "" && a.sourceHasPreviews() {
+		return cacheScope(build)
+	}
+	if production := productionBuild(a.Store.View(), build.Source, build.Preview, build.Services[0]); production.ID != "" {
 		return cacheScope(production)
 	}
 	return ""
+}
+
+// sourceHasPreviews is false if gitswarm.yaml cannot be read, which only makes the next preview slower.
+func (a *attempt) sourceHasPreviews() bool {
+	source, found := a.Store.View().Source(a.build.Source)
+	if !found {
+		return false
+	}
+	head, err := a.Git.Commit(source, source.Status.Head)
+	if err != nil {
+		return false
+	}
+	previews, _ := gitsync.FindPreviews(head.Tree, gitsync.Search{Path: source.Path, Rule: source.Discovery})
+	return previews != nil
 }
 
 // A previewCache is the cache of a preview's stack on one node.

@@ -12,6 +12,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
+	"sync"
 	"sync/atomic"
 
 	"github.com/gitswarm/gitswarm/internal/buildproto"
@@ -48,6 +49,10 @@ type Runner struct {
 	mismatch atomic.Pointer[versionMismatch]
 
 	throttles throttleReport
+
+	builds       atomic.Int32  // that run or wait
+	idle         chan struct{} // signals that one of them has ended
+	wantedSpares sync.Map      // *swarm.BuildSettings by production scope
 }
 
 // versionMismatch remembers a builder of another release until its file is replaced.
@@ -58,7 +63,7 @@ type versionMismatch struct {
 
 // New returns a Runner.
 func New(config Config) *Runner {
-	return &Runner{config: config, caches: caches(config.Dir), slot: make(chan struct{}, 1)}
+	return &Runner{config: config, caches: caches(config.Dir), slot: make(chan struct{}, 1), idle: make(chan struct{}, 1)}
 }
 
 // Status reports whether the node can build.
@@ -101,6 +106,8 @@ func (r *Runner) findBuilder() (string, error) {
 // Run waits for earlier builds, runs the job, and removes its sandbox. If the build fails or exceeds
 // a limit, the error is a *buildproto.Failure.
 func (r *Runner) Run(ctx context.Context, job Job) error {
+	r.builds.Add(1)
+	defer r.endBuild(&job)
 	select {
 	case r.slot <- struct{}{}:
 		defer func() { <-r.slot }()

@@ -15,6 +15,7 @@ import (
 
 // The extensions of cache files, which sort in the order of eviction.
 const (
+	spareExt      = ".next"
 	previewExt    = ".preview"
 	productionExt = ".production"
 )
@@ -78,22 +79,24 @@ func (c caches) remove(path string) error {
 	return removeImage(removed)
 }
 
-// evict removes caches while needed returns true for their total size: those of previews first, and
-// then the least recently used.
-func (c caches) evict(needed func(total int64) bool) (freed int64, err error) {
+// list returns the caches that no build uses, and their total size.
+func (c caches) list() (files []fs.FileInfo, total int64, err error) {
 	entries, err := os.ReadDir(string(c))
 	if errors.Is(err, fs.ErrNotExist) {
-		return 0, nil
+		return nil, 0, nil
 	}
-	var (
-		files []fs.FileInfo
-		total int64
-	)
 	for _, entry := range entries {
 		if info, err := entry.Info(); err == nil && filepath.Ext(entry.Name()) != "" {
 			files, total = append(files, info), total+allocated(info)
 		}
 	}
+	return files, total, err
+}
+
+// evict removes caches while needed returns true for their total size: spares first, then those of previews,
+// and then the least recently used.
+func (c caches) evict(needed func(total int64) bool) (freed int64, err error) {
+	files, total, err := c.list()
 	slices.SortFunc(files, func(a, b fs.FileInfo) int {
 		return cmp.Or(cmp.Compare(filepath.Ext(a.Name()), filepath.Ext(b.Name())), a.ModTime().Compare(b.ModTime()))
 	})

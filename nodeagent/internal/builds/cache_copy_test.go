@@ -52,7 +52,7 @@ func TestCopyOfACacheIsSparseAndIndependent(t *testing.T) {
 func TestCopyEndsWhenProductionPreemptsTheBuild(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := copySparse(ctx, nil, nil); !errors.Is(err, context.Canceled) {
+	if err := copySparse(ctx, nil, nil, nil); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v", err)
 	}
 }

@@ -123,15 +123,12 @@ func (s *sandbox) openDisk(ctx context.Context) error {
 	return s.disk.prepare(s.limits.disk)
 }
 
-// seed gives a preview's first build a copy of production's cache, and reports whether it did. The builder
-// removes what is private. It cannot do that for a proxy's password, which any step may have stored.
+// seed gives a preview's first build a copy of production's cache, and reports whether it did.
 func (s *sandbox) seed(ctx context.Context, size int64) bool {
-	trusted, _ := proxySettings(false)
-	untrusted, _ := proxySettings(true)
-	if !s.job.Preview || s.job.Seed == "" || s.job.Spec.NoCache || !maps.Equal(trusted, untrusted) {
+	if !s.job.Preview || s.job.Spec.NoCache || !s.job.maySeed() {
 		return false
 	}
-	room := readCapacity(s.config.Dir).spareDisk() - min(s.job.Settings.Disk, comfortDisk)
+	room := roomForCopy(s.config.Dir, s.job.Settings)
 	copied, err := s.caches.checkOutCopy(ctx, s.caches.path(s.job.Seed, false), size, room)
 	if err != nil && ctx.Err() == nil {
 		s.config.Log.Warn("failed to copy production's build cache; the preview starts without it", "err", err)

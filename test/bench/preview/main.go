@@ -47,7 +47,7 @@ CMD ["httpd", "-f", "-p", "8080", "-h", "/www"]
 
 type options struct {
 	rounds, megabytes int
-	install           time.Duration
+	install, pause    time.Duration
 	binary            string
 	events            bool
 }
@@ -57,6 +57,7 @@ func main() {
 	flag.IntVar(&o.rounds, "rounds", 5, "number of commits")
 	flag.IntVar(&o.megabytes, "size", 100, "size of the dependencies in MiB")
 	flag.DurationVar(&o.install, "install", 20*time.Second, "duration of the dependency step")
+	flag.DurationVar(&o.pause, "pause", 20*time.Second, "time between a deployment and the next push")
 	flag.StringVar(&o.binary, "binary", "", "absolute path of the gitswarm binary to measure (default: build it)")
 	flag.BoolVar(&o.events, "events", false, "print the cluster's events at the end")
 	flag.Parse()
@@ -77,7 +78,7 @@ func run(ctx context.Context, out io.Writer, o options) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, cluster.Close()) }()
-	s := &site{Cluster: cluster, node: cluster.Hosts[0], cli: lab.Typed(ctx)}
+	s := &site{Cluster: cluster, node: cluster.Hosts[0], cli: lab.Typed(ctx), pause: o.pause}
 	if err := s.start(ctx, o); err != nil {
 		return fmt.Errorf("deploy production: %w", err)
 	}
@@ -107,6 +108,7 @@ type site struct {
 	repo *lab.Repo
 	cli  lab.Typist
 
+	pause  time.Duration
 	source string
 }
 
@@ -145,7 +147,7 @@ func (s *site) measure(ctx context.Context, name string, previews, production *s
 	defer cancel()
 	text := "page of " + name + "\n"
 
-	harness.AwaitIdle()
+	s.rest(ctx)
 	start := time.Now()
 	commit, err := s.repo.Propose(name, "change one line", map[string]string{page: text})
 	if err != nil {
@@ -159,7 +161,7 @@ func (s *site) measure(ctx context.Context, name string, previews, production *s
 		return err
 	}
 
-	harness.AwaitIdle()
+	s.rest(ctx)
 	start = time.Now()
 	if output, err := exec.CommandContext(ctx, "git", "-C", s.repo.Work, "merge", "--ff-only", commit).CombinedOutput(); err != nil {
 		return fmt.Errorf("merge %s: %w: %s", name, err, output)
@@ -173,6 +175,12 @@ func (s *site) measure(ctx context.Context, name string, previews, production *s
 	production.Add(time.Since(start))
 	_, err = s.cli(s.node, "status", "--wait", "--revision", commit)
 	return err
+}
+
+// rest leaves the node time to prepare the next preview's cache.
+func (s *site) rest(ctx context.Context) {
+	_ = sleep.For(ctx, s.pause) // the next step reports a cancellation
+	harness.AwaitIdle()
 }
 
 // deploy runs a command, and returns as soon as a domain responds with the text.
