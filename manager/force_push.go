@@ -28,7 +28,10 @@ func (a *accepter) inheritedParts(ctx context.Context, c *commit, updates []stor
 	changedBy := lastCommits(c.view, c.source.ID)
 	for record := range c.view.EachStack() {
 		last := changedBy[record.Name]
-		updated := func(s store.AcceptStack) bool { return s.Name == record.Name && s.Head.Revision == c.revision }
+		updated := func(s store.AcceptStack) bool {
+			renames := s.Transfer != nil && s.Transfer.From == record.Name
+			return (s.Name == record.Name || renames) && s.Head.Revision == c.revision
+		}
 		if last == nil || record.Source != c.source.ID || slices.ContainsFunc(updates, updated) {
 			continue
 		}
