@@ -125,12 +125,16 @@ func privateNames(networks []swarm.Network) map[string]string {
 }
 
 // chooseOwners sets the owner of each copy. A copy that exists keeps its owner. A stack does not
-// start until its external networks exist, so a new copy goes to a stack that does not wait for any
-// other stack on it. That keeps the waits free of cycles, and so there always is such a stack.
+// start until its external networks exist and the stacks under its after: are deployed, so a new copy goes
+// to a stack that does not wait for any other stack on it. That keeps the waits free of cycles, and so there
+// always is such a stack.
 func (b *builder) chooseOwners(copies []*networkCopy) {
 	waits := map[swarm.StackName]map[swarm.StackName]bool{} // transitive
 	for _, stack := range b.members {
 		waits[stack.Name] = map[swarm.StackName]bool{}
+		for _, first := range b.Topology.After[stack.Name] {
+			waits[stack.Name][first] = true
+		}
 	}
 	for _, c := range copies {
 		if at := slices.IndexFunc(c.users, b.ownsCopy); at >= 0 {

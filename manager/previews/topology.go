@@ -15,6 +15,9 @@ type Topology struct {
 	Kept     []swarm.StackName        // those of Stacks that already run and are not being updated
 	Networks []swarm.AllocatedNetwork // all networks in the cluster
 
+	// After lists, for each of Stacks, the stacks that are deployed before it, directly or indirectly.
+	After map[swarm.StackName][]swarm.StackName
+
 	// Absent lists, for each production network, the source's stacks on it that are not in the
 	// preview.
 	Absent map[swarm.NetworkID][]string

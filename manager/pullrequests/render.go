@@ -122,16 +122,20 @@ func (a *applier) freshImages(m *member) []string {
 func (a *applier) topology() previews.Topology {
 	t := previews.Topology{
 		Networks: a.view.Networks(), Absent: map[swarm.NetworkID][]string{}, OldManagers: !a.Store.Speaks(swarm.IngressLevel),
-		Taken: a.takenHosts(),
+		Taken: a.takenHosts(), After: map[swarm.StackName][]swarm.StackName{},
 	}
 	for _, m := range a.members {
 		if m.loaded != nil {
 			t.Stacks = append(t.Stacks, m.loaded.Stack)
 		}
+		own := previewenv.StackName(a.order.Name, m.Stack)
+		for _, first := range a.deploysAfter(m) {
+			t.After[own] = append(t.After[own], previewenv.StackName(a.order.Name, first))
+		}
 		former := a.former(m.found)
 		for i, network := range t.Networks { // a renamed stack takes its networks along
 			if name, owns := strings.CutPrefix(string(network.ID), string(former)+"/"); owns && former != "" {
-				t.Networks[i].ID = swarm.NewNetworkID(previewenv.StackName(a.order.Name, m.Stack), name)
+				t.Networks[i].ID = swarm.NewNetworkID(own, name)
 			}
 		}
 	}
