@@ -64,6 +64,9 @@ func (s Snapshot) NewsOf(r swarm.StackRecord, since time.Time) News {
 	debounce := recoveryDebounce
 	if severity(stack.Runtime) > severity(reported) {
 		debounce = failureDebounce
+		if r.Preview != nil && slices.ContainsFunc(s.Tasks[r.Name], lacksNode) {
+			debounce = 0 // no restart helps, and a commit that is pushed meanwhile would get a successful status
+		}
 	}
 	if due := since.Add(debounce); s.Now.Before(due) {
 		return News{Since: since, AskAt: due}
@@ -84,7 +87,7 @@ func (s Snapshot) isWaking(r swarm.StackRecord) (waking bool) {
 			if s.Now.Sub(task.Status.Since) < StartGrace {
 				return false
 			}
-		case task.Node == "" && state.Live(): // no node can run it
+		case lacksNode(task):
 			return false
 		case state < swarm.TaskHealthy:
 			waking = waking || age < defaultProgressDeadline
@@ -94,6 +97,11 @@ func (s Snapshot) isWaking(r swarm.StackRecord) (waking bool) {
 		}
 	}
 	return waking
+}
+
+// lacksNode reports whether no node can run a replica's task.
+func lacksNode(task swarm.Task) bool {
+	return task.Run == nil && task.Node == "" && task.Status.State.Live()
 }
 
 // justRestarted reports whether the stack has a task that recently replaced a failed task. Such a
