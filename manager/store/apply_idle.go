@@ -24,6 +24,21 @@ func (ch *change) setIdle(s SetIdle) {
 	}
 }
 
+// wakeRestOfPreview starts the stacks that sleep with one that an operator has woken. A preview without a record
+// is from an earlier release, whose log entries must keep their effect.
+func (ch *change) wakeRestOfPreview(woken swarm.StackRecord) {
+	source, name := woken.Preview.Source, woken.Preview.Name
+	if _, stored := ch.view().PreviewRecord(source, name); !stored {
+		return
+	}
+	preview, _ := ch.view().PreviewEnvironment(source, name)
+	wake := SetIdle{Why: "a command for " + string(woken.Name)}
+	for _, stack := range preview.Stacks {
+		wake.Stacks = append(wake.Stacks, stack.Name)
+	}
+	ch.setIdle(wake)
+}
+
 // withIdleSince returns a copy of the preview with its Idle time set. The zero time means that the
 // preview is active. The original is shared with existing views and must not be modified.
 func withIdleSince(preview *swarm.Preview, since time.Time) *swarm.Preview {

@@ -31,6 +31,9 @@ func (ch *change) operate(o Operate) error {
 	}
 	ch.record(record)
 	ch.event(swarm.Event{Kind: "operator", Stack: o.Stack, Revision: record.Accepted.Revision, Text: said + ch.byWhom()})
+	if record.Preview != nil && !o.Rebalance && !record.Frozen() {
+		ch.wakeRestOfPreview(record)
+	}
 	return nil
 }
 
