@@ -96,14 +96,12 @@ func (s *judgement) observed(watch swarm.ResponseWatch) (observation.Result, boo
 
 // deployment identifies the containers that the rollout has brought or has yet to take away.
 type deployment struct {
-	key       uint64
-	starting  bool // errors are to be expected
-	advancing bool // a task is starting on a node, rather than waiting for one
+	key      uint64
+	starting bool // errors are to be expected
 }
 
 func (s *judgement) deployment() deployment {
 	d, hash := deployment{starting: slices.ContainsFunc(s.preStart, (*task).live)}, fnv.New64()
-	d.advancing = d.starting
 	_, _ = fmt.Fprint(hash, s.rollout.ID, s.rollout.Turned.IsZero(), s.rollout.Groups, s.awaitsPeer())
 	for _, t := range s.tasks {
 		st, sv := t.replica, t.replica.service
@@ -113,7 +111,7 @@ func (s *judgement) deployment() deployment {
 			_, _ = fmt.Fprint(hash, t.ID)
 		case t.holding() && s.isNew(sv, t) && s.tolerated(st) == nil:
 			ready := t.healthy() && !t.Reloads() && !sv.ends
-			d.starting, d.advancing = d.starting || !ready, d.advancing || !ready && !t.unplaced()
+			d.starting = d.starting || !ready && !t.unplaced() // a wait for a node can last until the deadline
 			_, _ = fmt.Fprint(hash, t.ID, ready)
 		}
 	}
@@ -179,7 +177,6 @@ func (s *step) verifyService(sv *service, v *swarm.Verification, d deployment) {
 	s.decision.Watch = append(s.decision.Watch, watch)
 
 	pending := pendingVerification{service: sv, keepsOld: old != nil}
-	mayRecover := d.advancing || d.starting && old == nil // an old version shows what works without the unplaced tasks
 	switch {
 	case !ok, found.text == "" && old == nil && expectsVisitors(sv, v.Before, result):
 	case found.text == "" && found.predates:
@@ -190,7 +187,7 @@ func (s *step) verifyService(sv *service, v *swarm.Verification, d deployment) {
 		return
 	case v.FailingSince.Before(result.Began):
 		v.FailingSince, pending.why = result.At, found.text
-	case found.evidence == "" || mayRecover || s.view.Unreachable[current.Node] || result.At.Sub(v.FailingSince) < minFailing:
+	case found.evidence == "" || d.starting || s.view.Unreachable[current.Node] || result.At.Sub(v.FailingSince) < minFailing:
 		pending.why = found.text
 	case v.Failure == "" && !sv.back:
 		v.Failure, v.FailingSince = found.evidence, time.Time{}
