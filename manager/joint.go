@@ -157,6 +157,9 @@ func (r *jointRound) part(record swarm.StackRecord, opens windowCache) *joint.Pa
 		Canary: c.hasCanary(),
 	}
 	p.Gave = slices.ContainsFunc(joint.Given(c.from, c.base), func(item joint.Item) bool { return slices.Contains(p.Gives, item) })
+	if record.Joint.Passive && record.Problem != nil && record.Problem.Kind == swarm.ProblemApproval {
+		p.Retains = joint.Given(c.healthy, nil)
+	}
 	if record.Removing {
 		peer, _ := r.view.Stack(record.Rollout.Handover.Peer)
 		receiver, err := r.content(r.ctx, peer.Accepted.Content)

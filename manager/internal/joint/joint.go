@@ -86,6 +86,7 @@ type round struct {
 	active   map[scope]bool    // a part waits or may return
 	withheld map[scope]bool    // a giver still has the item, and is not about to give it up
 	canaries map[scope]*Part   // a giver that keeps the item until its canary is promoted
+	retained map[scope]*Part   // a stack that keeps the item until its removal is approved
 	verdicts map[swarm.StackName]*Verdict
 }
 
@@ -95,7 +96,7 @@ func Decide(parts []*Part, cluster Cluster) map[swarm.StackName]*Verdict {
 		cluster: cluster, parts: map[swarm.StackName]*Part{}, members: map[scope][]*Part{},
 		laggards: map[scope]laggard{}, unplaced: map[scope]laggard{}, active: map[scope]bool{},
 		unpulled: map[scope]laggard{}, withheld: map[scope]bool{}, verdicts: map[swarm.StackName]*Verdict{},
-		canaries: map[scope]*Part{},
+		canaries: map[scope]*Part{}, retained: map[scope]*Part{},
 	}
 	for _, p := range parts {
 		r.add(p)
@@ -144,6 +145,9 @@ func (r *round) add(p *Part) {
 			r.canaries[s] = p
 		}
 	}
+	for _, s := range p.scopes(p.Retains...) {
+		r.retained[s] = p
+	}
 	if len(p.Gives) > 0 && (waits || readiness == Failed) {
 		for _, s := range p.scopes(append([]Item{{}}, p.Gives...)...) {
 			r.withheld[s] = true
@@ -180,7 +184,7 @@ func (r *round) awaitedScopes(giver *Part) (scopes []scope) {
 // awaited returns what a held part waits for.
 func (r *round) awaited(p *Part) laggard {
 	scopes := r.awaitedScopes(p)
-	worst := r.worst(scopes)
+	worst := r.worst(scopes).worse(r.unapprovedRemoval(p))
 	for _, s := range scopes {
 		if worst.readiness <= Prepared {
 			worst = worst.worse(r.firstUnplaced(s))
@@ -193,6 +197,24 @@ func (r *round) awaited(p *Part) laggard {
 		worst = worst.worse(r.pull(s))
 	}
 	return worst.worse(r.earlierCanary(p))
+}
+
+// unapprovedRemoval returns a stack that keeps a receiver of the giver from starting, because it still has that
+// receiver's domain or port. What the giver has stopped would not run until the approval.
+func (r *round) unapprovedRemoval(giver *Part) laggard {
+	if len(r.retained) == 0 {
+		return laggard{}
+	}
+	for _, given := range giver.scopes(giver.Gives...) {
+		for _, receiver := range r.members[given] {
+			for _, taken := range receiver.scopes(receiver.Takes...) {
+				if keeper := r.retained[taken]; keeper != nil && taken.item.Address != "" {
+					return laggard{Blocked, keeper.Name, "needs approval"}
+				}
+			}
+		}
+	}
+	return laggard{}
 }
 
 // earlierCanary returns another giver whose canary delays the receiver of a part's data. That data would have

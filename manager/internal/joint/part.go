@@ -141,6 +141,7 @@ const (
 type Part struct {
 	swarm.StackRecord
 	Gives, Takes []Item // by its newest commit
+	Retains      []Item // until its removal is approved
 
 	Gave bool // its accepted revision lacks something of Gives
 	Runs bool // it has or is about to have containers for what it takes
