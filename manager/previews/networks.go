@@ -3,7 +3,6 @@ package previews
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -125,37 +124,25 @@ func privateNames(networks []swarm.Network) map[string]string {
 }
 
 // chooseOwners sets the owner of each copy. A copy that exists keeps its owner. A stack does not
-// start until its external networks exist and the stacks under its after: are deployed, so a new copy goes
-// to a stack that does not wait for any other stack on it. That keeps the waits free of cycles, and so there
-// always is such a stack.
+// start until its external networks exist, so a new copy goes to a stack that does not wait for any
+// other stack on it. That keeps the waits free of cycles, and so there always is such a stack.
 func (b *builder) chooseOwners(copies []*networkCopy) {
-	waits := map[swarm.StackName]map[swarm.StackName]bool{} // transitive
-	for _, stack := range b.members {
-		waits[stack.Name] = map[swarm.StackName]bool{}
-		for _, first := range b.Topology.After[stack.Name] {
-			waits[stack.Name][first] = true
-		}
-	}
+	order := b.startOrder()
 	for _, c := range copies {
 		if at := slices.IndexFunc(c.users, b.ownsCopy); at >= 0 {
 			c.owner = c.users[at]
 			continue
 		}
 		updated := slices.DeleteFunc(slices.Clone(c.users), b.isKept)
-		waitsForUser := func(stack swarm.StackName) bool {
-			return slices.ContainsFunc(updated, func(u networkUser) bool { return u != c.owner && waits[stack][u.stack] })
-		}
-		at := slices.IndexFunc(updated, func(u networkUser) bool { return !waitsForUser(u.stack) })
+		at := slices.IndexFunc(updated, func(u networkUser) bool {
+			return !slices.ContainsFunc(updated, func(other networkUser) bool { return order[u.stack][other.stack] })
+		})
 		if at < 0 {
 			continue // only kept stacks are on it
 		}
 		c.owner = updated[at]
-		for stack, awaited := range waits {
-			joins := slices.ContainsFunc(updated, func(u networkUser) bool { return u != c.owner && u.stack == stack })
-			if joins || waitsForUser(stack) {
-				awaited[c.owner.stack] = true
-				maps.Copy(awaited, waits[c.owner.stack])
-			}
+		for _, u := range updated {
+			order.add(u.stack, c.owner.stack)
 		}
 	}
 }
