@@ -173,6 +173,9 @@ func (r *jointRound) part(record swarm.StackRecord, opens windowCache) *joint.Pa
 	if record.Suspended != "" {
 		r.noteUnserved(p)
 	}
+	if record.Joint.Passive && record.Rollout.Phase == swarm.PhaseRolledBack {
+		p.Takes = nil // its removal is next, not the revision that failed
+	}
 	if record.Head.Content == "" && !record.Joint.Passive {
 		p.Takes = append(p.Takes, joint.Item{Unknown: true})
 	}

@@ -164,7 +164,8 @@ func isPartOfCommit(record swarm.StackRecord, s store.AcceptStack) bool {
 // abandonsMove reports whether an update asks to remove a stack that is still rolling out its part of a joint
 // change. Until that is approved, its givers must be able to return.
 func abandonsMove(record swarm.StackRecord, s store.AcceptStack) bool {
-	unfinished := len(record.Joint.Commits) > 0 && record.Accepted.Content != record.Healthy.Content
+	takesPart := len(record.Joint.Commits) > 0 && !record.Joint.Passive // otherwise only its own removal has joined them
+	unfinished := takesPart && record.Accepted.Content != record.Healthy.Content
 	return unfinished && s.Problem != nil && s.Problem.Kind == swarm.ProblemApproval
 }
 
