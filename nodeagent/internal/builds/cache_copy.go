@@ -39,7 +39,7 @@ func (c caches) checkOutCopy(ctx context.Context, production string, size, room 
 	return copyCache(ctx, production, c.active(), size, room, func() error { return nil })
 }
 
-// copyCache reports false if there is no cache of the right size, or if the copy would take more than room
+// copyCache reports false if the cache is missing or has another size, or if the copy would take more than room
 // bytes. It calls pause between steps, and stops at its first error.
 func copyCache(ctx context.Context, path, target string, size, room int64, pause func() error) (bool, error) {
 	from, err := os.Open(path)
