@@ -1,0 +1,73 @@
+package copies_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/copies"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+const volume = swarm.VolumeID("shop/data")
+
+func hour(n int) time.Time { return time.Date(2027, 1, 4, n, 0, 0, 0, time.UTC) }
+
+func stamp(generation uint64, since int) swarm.VolumeStamp {
+	return swarm.VolumeStamp{UID: "a", Generation: generation, Created: hour(0), Since: hour(since)}
+}
+
+func node(id swarm.NodeID, state swarm.NodeState, aside ...swarm.AsideCopy) swarm.Node {
+	return swarm.Node{ID: id, State: state, Description: swarm.NodeDescription{Volumes: &swarm.VolumeReport{Aside: aside}}}
+}
+
+func expectIDs(t *testing.T, list copies.List, want ...string) {
+	t.Helper()
+	var got []string
+	for _, c := range list {
+		got = append(got, c.ID)
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestCopyOfAReturnedNodeIsOlderThanTheDataThatReplacedIt(t *testing.T) {
+	// w1 failed over to w2 at 2:00, a restore followed at 3:00, and w1 returned at 4:00.
+	list := copies.Of(volume, copies.State{
+		Now: hour(5),
+		Nodes: []swarm.Node{
+			node("w1", swarm.NodeReady, swarm.AsideCopy{Volume: volume, ID: "returned", Since: hour(4), Stamp: stamp(1, 0)}),
+			node("w2", swarm.NodeReady, swarm.AsideCopy{Volume: volume, ID: "replaced", Since: hour(3), Stamp: stamp(2, 2)}),
+		},
+		Records: []swarm.KeptVolume{{ID: volume, Node: "w2", Stamp: stamp(3, 3)}},
+	})
+	expectIDs(t, list, "live", "replaced", "returned")
+}
+
+func TestCopiesOfAllKindsAreOrderedByTheirData(t *testing.T) {
+	backup := func(id string, began int, at swarm.NodeID, target string) swarm.Backup {
+		b := swarm.Backup{Volume: volume, ID: id, Node: at, Began: hour(began), Ended: hour(began), Stamp: stamp(2, 2)}
+		if target != "" {
+			b.Offsite = swarm.OffsiteCopy{Target: target, Uploaded: hour(began)}
+		}
+		return b
+	}
+	failed := backup("failed", 8, "w2", "")
+	failed.Problem = "exit code 1"
+	list := copies.Of(volume, copies.State{
+		Now:   hour(9),
+		Nodes: []swarm.Node{node("w1", swarm.NodeDown), node("w2", swarm.NodeReady)},
+		Records: []swarm.KeptVolume{
+			{ID: volume, Node: "w1", Stamp: stamp(2, 2), Standby: swarm.StandbyCopy{Node: "w2", Taken: hour(5), Stamp: stamp(2, 2)}},
+			{ID: volume, Node: "w2", Stamp: stamp(1, 0), Move: &swarm.VolumeMove{To: "w1", Ended: hour(2)}},
+			{ID: "shop/other", Node: "w2"},
+		},
+		Backups: []swarm.Backup{
+			backup("on-w2", 3, "w2", ""), backup("removed-bucket", 4, "", "old"), backup("bucket", 6, "", "new"), backup("on-w1", 7, "w1", ""), failed,
+		},
+		Targets: []swarm.BackupTarget{{Name: "new"}},
+	})
+	expectIDs(t, list, "live", "on-w1", "bucket", "standby", "removed-bucket", "on-w2", "moved")
+	expectIDs(t, list.Usable(), "bucket", "standby", "on-w2", "moved")
+}
