@@ -88,6 +88,12 @@ func Of(volume swarm.VolumeID, s State) List {
 	list := slices.Concat(s.recorded(), s.found(volume), s.aside(volume), s.backups(volume))
 	list.limitToSuccessors()
 	slices.SortStableFunc(list, func(a, b Copy) int {
+		if a.Complete != b.Complete { // whatever the clocks of the nodes say
+			if a.Complete {
+				return -1
+			}
+			return 1
+		}
 		return cmp.Or(b.Taken.Compare(a.Taken), slices.Index(kinds, a.Kind)-slices.Index(kinds, b.Kind),
 			cmp.Compare(b.Stamp.Generation, a.Stamp.Generation), cmp.Compare(b.ID, a.ID))
 	})
