@@ -112,6 +112,8 @@ type Staging struct {
 
 	Automatic bool   `cbor:"20,keyasint,omitempty" json:",omitempty"` // with Drill: nobody asked for it, so it yields to all other work
 	Image     string `cbor:"21,keyasint,omitempty" json:",omitempty"` // of the service; see DrillHistory.Image
+
+	Open bool `cbor:"40,keyasint,omitempty" json:",omitempty"` // with Drill: a user runs a command in the staged copy, and no result is recorded
 }
 
 // RestoreFailure classifies a failed restore. It is empty for any other cause.
@@ -146,10 +148,11 @@ func (r Restore) StagedVolume() VolumeID {
 
 // The node operations of a staged restore. BackupRequest.ID is the ID of the restore.
 const (
-	SwitchToStaged BackupTask = "switch"     // make the staged copy the volume, and set the previous contents aside under ID
-	DiscardStaged  BackupTask = "discard"    // delete the staged copy
-	CompleteStaged BackupTask = "complete"   // copy all but BackupRequest.Directories from the volume to the staged copy
-	ListAside      BackupTask = "list aside" // stream the volume's AsideCopy list
+	SwitchToStaged BackupTask = "switch"      // make the staged copy the volume, and set the previous contents aside under ID
+	DiscardStaged  BackupTask = "discard"     // delete the staged copy
+	CompleteStaged BackupTask = "complete"    // copy all but BackupRequest.Directories from the volume to the staged copy
+	StageAside     BackupTask = "stage aside" // copy the AsideCopy in BackupRequest.Undo to the staged copy
+	ListAside      BackupTask = "list aside"  // stream the volume's AsideCopy list
 )
 
 // SetAsideFor is how long a node retains a volume's previous contents after the volume is restored

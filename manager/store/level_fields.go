@@ -382,6 +382,8 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[meta]("Changes"):         swarm.ChangeLevel,
 		fieldOf[row]("Change"):           swarm.ChangeLevel,
 
+		fieldOf[swarm.Staging]("Open"): swarm.ChangeLevel,
+
 		fieldOf[swarm.TaskStatus]("Incomplete"): swarm.ChangeLevel,
 		fieldOf[swarm.AssignedTask]("Startup"):  swarm.ChangeLevel,
 
