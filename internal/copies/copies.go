@@ -153,12 +153,37 @@ func (s State) standby(v swarm.KeptVolume) List {
 func (s State) found(volume swarm.VolumeID) (list List) {
 	for _, v := range swarm.UnrecordedCopies(volume, s.Nodes, s.Records) {
 		_, up := s.node(v.Node)
-		list = append(list, Copy{
+		c := Copy{
 			Volume: volume, ID: string(Found), Kind: Found, Node: v.Node, Stamp: v.Stamp, Slots: v.Slots,
 			Taken: s.Now, Reachable: up, Record: v,
-		})
+		}
+		if s.outdated(v) {
+			c.Defect = Outdated
+		}
+		list = append(list, c)
 	}
 	return list
+}
+
+// outdated reports whether found files were left by a move, or are not the data that the volume's record
+// expects. Since distinguishes generations that got the same number after a cluster restore.
+func (s State) outdated(found swarm.KeptVolume) bool {
+	node := &s.Nodes[slices.IndexFunc(s.Nodes, func(n swarm.Node) bool { return n.ID == found.Node })]
+	if disk, _ := node.Description.Volumes.Find(found.ID); disk.MovedTo != "" {
+		return true
+	}
+	expected := false
+	for _, v := range s.Records {
+		sameSlots := v.Slots == "" || found.Slots == "" || v.Slots.Overlaps(found.Slots)
+		if !v.Current() || v.Stamp.UID == "" || !sameSlots {
+			continue
+		}
+		if found.Stamp.Satisfies(v.Stamp) && !found.Stamp.Since.Before(v.Stamp.Since) {
+			return false
+		}
+		expected = true
+	}
+	return expected
 }
 
 func (s State) aside(volume swarm.VolumeID) (list List) {

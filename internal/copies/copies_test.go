@@ -71,3 +71,21 @@ func TestCopiesOfAllKindsAreOrderedByTheirData(t *testing.T) {
 	expectIDs(t, list, "live", "on-w1", "bucket", "standby", "removed-bucket", "on-w2", "moved")
 	expectIDs(t, list.Usable(), "bucket", "standby", "on-w2", "moved")
 }
+
+func TestFoundFilesOfOtherDataAreOutdated(t *testing.T) {
+	for want, disks := range map[copies.Defect][]swarm.VolumeCopy{
+		copies.Intact:   {{Stamp: stamp(2, 2)}, {Stamp: swarm.VolumeStamp{UID: "b"}, Slots: "2"}},
+		copies.Outdated: {{Stamp: stamp(2, 1)}, {Stamp: swarm.VolumeStamp{UID: "b"}}, {Stamp: stamp(2, 2), MovedTo: "w3"}},
+	} {
+		for _, disk := range disks {
+			rejoined := node("w2", swarm.NodeReady)
+			disk.ID = volume
+			rejoined.Description.Volumes.Copies = []swarm.VolumeCopy{disk}
+			records := []swarm.KeptVolume{{ID: volume, Node: "w1", Stamp: stamp(2, 2), Slots: "1"}}
+			found := copies.Of(volume, copies.State{Now: hour(5), Nodes: []swarm.Node{rejoined}, Records: records}).OfKind(copies.Found)
+			if len(found) != 1 || found[0].Defect != want {
+				t.Errorf("files %+v: got %+v, want the defect %q", disk, found, want)
+			}
+		}
+	}
+}
