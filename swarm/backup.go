@@ -72,6 +72,9 @@ type Backup struct {
 	Offsite OffsiteCopy   `cbor:"22,keyasint,omitzero"`
 	Drill   Drill         `cbor:"23,keyasint,omitzero"` // the latest restore drill of this backup
 
+	// Second is a complete copy on another target. It takes the place of Offsite if that is lost or its target is removed.
+	Second OffsiteCopy `cbor:"47,keyasint,omitzero" json:",omitzero"`
+
 	Warning string `cbor:"30,keyasint,omitempty" json:",omitempty"` // what a built-in command could not cover
 
 	Slots SlotSet `cbor:"31,keyasint,omitempty" json:",omitempty"` // the replicas whose data it holds; empty in backups by older builds

@@ -19,6 +19,15 @@ type BackupTarget struct {
 	ReadOnly      bool          `cbor:"9,keyasint,omitempty"` // backups are restored from it, but never written or deleted
 
 	PulledImages bool `cbor:"20,keyasint,omitempty" json:",omitempty"` // it also keeps the images that come from registries
+
+	// Listed is when the cluster first read all of its backups in the current epoch; see Cluster.Knows.
+	Listed time.Time `cbor:"27,keyasint,omitzero" json:"-"`
+}
+
+// Knows reports whether the cluster has a record of every backup on a target, without reading it again.
+// That is so if nobody else writes to it, and it was listed since it was added and since the cluster was restored.
+func (c Cluster) Knows(target BackupTarget) bool {
+	return !target.ReadOnly && !target.Listed.IsZero() && !target.Listed.Before(c.Epoch.Began())
 }
 
 // Bucket says where a backup target is and how to connect to it.

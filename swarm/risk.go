@@ -7,6 +7,8 @@ type Risk struct {
 	Service string    `cbor:"3,keyasint,omitempty"`
 	Data    string    `cbor:"4,keyasint,omitempty"` // identifies what is at risk, such as a volume
 	Text    string    `cbor:"5,keyasint,omitempty"` // for people; no decision depends on it
+
+	Empty VolumeID `cbor:"17,keyasint,omitempty" json:",omitempty"` // the volume that Text says would start empty
 }
 
 // Admission is what was approved for a revision that could not be deployed at once.

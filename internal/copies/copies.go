@@ -49,7 +49,7 @@ type Copy struct {
 	ID     string // unique among the copies of a volume, together with Node
 	Kind   Kind
 	Node   swarm.NodeID // empty for a backup that is only in a bucket
-	Target string       // the backup target that has it, if any
+	Target string       // the backup target that has it, if any; see also Backup.Second
 
 	Stamp swarm.VolumeStamp // its lineage; zero for data from before volumes had an identity
 	Slots swarm.SlotSet     // the replicas whose data it holds; empty means any
@@ -78,6 +78,8 @@ type State struct {
 	Records []swarm.KeptVolume
 	Backups []swarm.Backup
 	Targets []swarm.BackupTarget
+
+	Abandoned []Abandonment // only Awaiting needs them
 }
 
 // Of returns every copy of a volume, the newest data first. It leaves out what never held the data,

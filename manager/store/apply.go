@@ -56,6 +56,7 @@ func stage(db *memdb.MemDB, index uint64, c Command) (*memdb.Txn, marks, error) 
 
 	err := ch.command(c)
 	if err == nil {
+		ch.abandonApproved()
 		err = ch.trackChanges(&View{txn: db.Txn(false)}, c)
 	}
 	if err != nil {
@@ -96,6 +97,8 @@ func (ch *change) command(c Command) error {
 		return ch.operate(*c.Operate)
 	case c.PutGrants != nil:
 		return ch.putGrants(*c.PutGrants)
+	case c.Abandon != nil:
+		return ch.abandon(c.Abandon, c.DropVolumes)
 	case c.DropVolumes != nil:
 		return ch.dropVolumes(c.DropVolumes)
 	case c.KeepVolumes != nil:

@@ -67,13 +67,15 @@ func (ch *change) dropBackupTarget(name string) error {
 // other copy are dropped.
 func (ch *change) forgetOffsiteCopies(target string) {
 	for _, backup := range list[swarm.Backup](ch.txn, tableBackups, byID) {
-		if backup.Offsite.Target != target || backup.Ended.IsZero() {
+		if backup.Offsite.Target != target && backup.Second.Target != target || backup.Ended.IsZero() {
 			continue
 		}
-		if backup.Good() && backup.Node == "" {
+		if backup.Offsite.Target == target {
+			backup.Offsite = backup.Second
+		}
+		if backup.Second = (swarm.OffsiteCopy{}); backup.Good() && backup.Node == "" && backup.Offsite.Target == "" {
 			remove(ch.txn, tableBackups, backup)
 		} else {
-			backup.Offsite = swarm.OffsiteCopy{}
 			put(ch.txn, tableBackups, backup)
 		}
 		ch.markOwner(backup.Volume)
@@ -86,14 +88,19 @@ type ImportBackups struct {
 	Target  string         `cbor:"1,keyasint,omitempty"`
 	Backups []swarm.Backup `cbor:"2,keyasint,omitempty"`
 	Node    swarm.NodeID   `cbor:"3,keyasint,omitempty"` // instead of Target
+
+	Complete bool `cbor:"7,keyasint,omitempty"` // all backups on Target are now recorded; see swarm.BackupTarget.Listed
 }
 
 func (ch *change) importBackups(found ImportBackups) error {
 	source := "target " + found.Target
 	if found.Node != "" {
 		source = "node " + string(found.Node)
-	} else if _, ok := get[swarm.BackupTarget](ch.txn, tableBackupTargets, found.Target); !ok {
+	} else if target, ok := get[swarm.BackupTarget](ch.txn, tableBackupTargets, found.Target); !ok {
 		return fmt.Errorf("import backups from target %q: %w", found.Target, ErrNotFound)
+	} else if found.Complete {
+		target.Listed = ch.now
+		put(ch.txn, tableBackupTargets, target)
 	}
 	imported := 0
 	for _, backup := range found.Backups {

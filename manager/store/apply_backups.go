@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -69,6 +70,12 @@ type AmendBackup struct {
 	// all. Problem goes with it.
 	Loss    *swarm.BackupFailure `cbor:"20,keyasint,omitempty"`
 	Problem string               `cbor:"21,keyasint,omitempty"`
+
+	Second *swarm.OffsiteCopy `cbor:"27,keyasint,omitempty"`
+
+	// Digest and Tree are those of the archive that an incremental backup was copied to.
+	Digest swarm.Digest `cbor:"28,keyasint,omitempty"`
+	Tree   swarm.Digest `cbor:"29,keyasint,omitempty"`
 }
 
 func (ch *change) amendBackup(amend AmendBackup) error {
@@ -90,6 +97,13 @@ func (ch *change) amendBackup(amend AmendBackup) error {
 	if amend.Offsite != nil {
 		backup.Offsite = *amend.Offsite
 	}
+	if amend.Second != nil {
+		backup.Second = *amend.Second
+	}
+	if backup.Second.Target == backup.Offsite.Target {
+		backup.Second = swarm.OffsiteCopy{}
+	}
+	backup.Digest, backup.Tree = cmp.Or(amend.Digest, backup.Digest), cmp.Or(amend.Tree, backup.Tree)
 	if amend.Drill != nil {
 		backup.Drill = *amend.Drill
 		text := fmt.Sprintf("backup %s of volume %s passed a restore drill", backup.ID, ch.shown(backup.Volume))

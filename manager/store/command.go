@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/previewenv"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -91,6 +92,8 @@ type Command struct {
 	SetPreviewAccess *previewenv.AccessUpdate `cbor:"500,keyasint,omitempty"` // operator, or the leader
 
 	AdoptVolume *AdoptVolume `cbor:"160,keyasint,omitempty"` // operator
+
+	Abandon []copies.Abandonment `cbor:"167,keyasint,omitempty"` // operator; alone, or with DropVolumes
 
 	KeepVolumes []swarm.VolumeID `cbor:"161,keyasint,omitempty"` // the leader: orphans that are needed again, and no longer expire
 

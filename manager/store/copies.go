@@ -7,5 +7,12 @@ import (
 
 // DataState returns what the cluster knows about the copies of a volume. See copies.Of.
 func (v *View) DataState(id swarm.VolumeID) copies.State {
-	return copies.State{Now: v.Now(), Nodes: v.Nodes(), Records: v.CopiesOf(id), Backups: v.BackupsOf(id), Targets: v.BackupTargets()}
+	return v.DataStateAmong(id, v.Nodes())
+}
+
+// DataStateAmong is DataState for a caller that has all nodes already. Listing them is most of the cost.
+func (v *View) DataStateAmong(id swarm.VolumeID, nodes []swarm.Node) copies.State {
+	return copies.State{
+		Now: v.Now(), Nodes: nodes, Records: v.CopiesOf(id), Backups: v.BackupsOf(id), Targets: v.BackupTargets(), Abandoned: v.abandonmentsOf(id),
+	}
 }

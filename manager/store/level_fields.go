@@ -389,6 +389,16 @@ var since = sync.OnceValue(func() map[string]int {
 
 		fieldOf[swarm.AssignedService]("Preview"): previewenv.Level,
 
+		fieldOf[Command]("Abandon"):           swarm.ChangeLevel,
+		fieldOf[row]("Abandonment"):           swarm.ChangeLevel,
+		fieldOf[swarm.Risk]("Empty"):          swarm.ChangeLevel,
+		fieldOf[swarm.Backup]("Second"):       swarm.ChangeLevel,
+		fieldOf[AmendBackup]("Second"):        swarm.ChangeLevel,
+		fieldOf[AmendBackup]("Digest"):        swarm.ChangeLevel,
+		fieldOf[AmendBackup]("Tree"):          swarm.ChangeLevel,
+		fieldOf[swarm.BackupTarget]("Listed"): swarm.ChangeLevel,
+		fieldOf[ImportBackups]("Complete"):    swarm.ChangeLevel,
+
 		fieldOf[Command]("UpdateJoints"):    swarm.ChangeLevel,
 		fieldOf[AcceptStack]("Joint"):       swarm.ChangeLevel,
 		fieldOf[swarm.StackRecord]("Joint"): swarm.ChangeLevel,
