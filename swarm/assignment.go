@@ -80,6 +80,8 @@ type Startup struct {
 	DataDirs []string `cbor:"3,keyasint,omitempty"`
 	// Generation is that of the task. A restart by an operator accepts data that is incomplete.
 	Generation uint64 `cbor:"4,keyasint,omitempty"`
+	// Protected is set if the service has file backups or a standby copy. The node then reports StrayData.
+	Protected bool `cbor:"5,keyasint,omitempty" json:",omitempty"`
 }
 
 // AssignedNetwork is a network that a node must have.

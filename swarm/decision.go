@@ -41,6 +41,8 @@ type Desire struct {
 
 	Lineage TaskID `cbor:"320,keyasint,omitempty" json:",omitempty"` // likewise
 
+	LineageMove *LineageMove `cbor:"322,keyasint,omitempty" json:",omitempty"` // likewise, or the progress of that move
+
 	Reload *Reloading `cbor:"140,keyasint,omitempty"` // new contents for the files of a task that runs
 }
 

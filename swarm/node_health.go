@@ -14,6 +14,9 @@ type NodeHealth struct {
 	ManagerError string `cbor:"5,keyasint,omitempty"` // why its manager failed to start
 
 	BuildThrottle BuildThrottle `cbor:"6,keyasint,omitempty"` // what has held back the running build for a while
+
+	// Largest is set while the disk is low on space or filling up, if the node's data takes much of it.
+	Largest DataSize `cbor:"7,keyasint,omitzero" json:",omitzero"`
 }
 
 // BuildThrottle names the resource that a build has to leave to a node's services.

@@ -138,12 +138,14 @@ type Task struct {
 	// it has files there too, as it does on a shared mount.
 	DataNode NodeID `cbor:"152,keyasint,omitempty" json:",omitempty"`
 
-	// Lineage is the first of the replica's tasks on Node whose anonymous volumes this task takes over.
+	// Lineage is the first of the replica's tasks whose anonymous volumes this task takes over.
 	// It is empty if the task starts with new ones.
 	Lineage TaskID `cbor:"320,keyasint,omitempty" json:",omitempty"`
 	// ExclusiveLineage is set if the node must not start the task while another one uses those volumes,
 	// see Service.WritesAnonymousDataAlone.
 	ExclusiveLineage bool `cbor:"321,keyasint,omitempty" json:",omitempty"`
+	// LineageMove is set if those volumes were on another node when the task was placed.
+	LineageMove *LineageMove `cbor:"322,keyasint,omitempty" json:",omitempty"`
 
 	// Restarts is how often restart_policy has restarted the replica since it was last deployed.
 	Restarts int `cbor:"330,keyasint,omitempty" json:",omitempty"`
@@ -249,6 +251,8 @@ type TaskStatus struct {
 	// Incomplete is a directory in the running container whose data may be incomplete, because the
 	// container that first filled it ended before it served.
 	Incomplete string `cbor:"360,keyasint,omitempty" json:",omitempty"`
+
+	Stray StrayData `cbor:"361,keyasint,omitzero" json:",omitzero"` // reported only with Startup.Protected
 }
 
 // Cause says who is to blame for a failure. What the content caused is

@@ -78,6 +78,7 @@ type State struct {
 	Records []swarm.KeptVolume
 	Backups []swarm.Backup
 	Targets []swarm.BackupTarget
+	Disks   map[swarm.NodeID]swarm.DiskUsage // optional; gives the copies on nodes their sizes
 
 	Abandoned []Abandonment // only Awaiting needs them
 }
@@ -89,6 +90,7 @@ func Of(volume swarm.VolumeID, s State) List {
 	s.Records = slices.DeleteFunc(slices.Clone(s.Records), func(v swarm.KeptVolume) bool { return v.ID != volume })
 	list := slices.Concat(s.recorded(), s.found(volume), s.aside(volume), s.backups(volume))
 	list.limitToSuccessors()
+	list.addSizes(s.Disks)
 	slices.SortStableFunc(list, func(a, b Copy) int {
 		if a.Complete != b.Complete { // whatever the clocks of the nodes say
 			if a.Complete {
@@ -250,6 +252,18 @@ func (l List) limitToSuccessors() {
 			if next := l[j].Stamp; next.Supersedes(l[i].Stamp) && next.Since.Before(l[i].Taken) {
 				l[i].Taken = next.Since
 			}
+		}
+	}
+}
+
+// addSizes fills in what nodes have measured.
+func (l List) addSizes(disks map[swarm.NodeID]swarm.DiskUsage) {
+	for i := range l {
+		switch c := &l[i]; c.Kind {
+		case Live, Found, Moved:
+			c.Size, _ = disks[c.Node].SizeOf(swarm.DataVolume, c.Volume)
+		case Standby:
+			c.Size, _ = disks[c.Node].SizeOf(swarm.DataStandby, c.Volume)
 		}
 	}
 }

@@ -33,6 +33,7 @@ var (
 	QuietRPC     = rpc("idle previews", func(o *Open, f *UpFrame) (*[]swarm.StackName, *[]time.Duration) { return &o.Quiet, &f.Quiet })
 	TrafficRPC   = rpc("", func(o *Open, f *UpFrame) (*bool, *[]swarm.TrafficReport) { return &o.Traffic, &f.Traffic })
 	ObserveRPC   = rpc("request checks", func(o *Open, f *UpFrame) (**observation.Query, **observation.Report) { return &o.Observe, &f.Observe })
+	DiskRPC      = rpc("volume sizes", func(o *Open, f *UpFrame) (*bool, **swarm.DiskUsage) { return &o.Disk, &f.Disk })
 	PullRPC      = rpc("moving volumes", func(o *Open, f *UpFrame) (**swarm.PullRequest, *bool) { return &o.Pull, &f.Pulled })
 	ImagesRPC    = rpc("image management", func(o *Open, f *UpFrame) (**swarm.ImageRequest, **swarm.ImageResponse) { return &o.Images, &f.Images })
 	ImageRPC     = rpc("image transfers", func(o *Open, f *UpFrame) (**ImageCommand, **ImageResult) { return &o.Image, &f.Image })

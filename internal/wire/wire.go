@@ -112,6 +112,7 @@ type Open struct {
 	Sync    *swarm.SyncRequest    `cbor:"140,keyasint,omitempty"`
 	Offsite *swarm.OffsiteRequest `cbor:"131,keyasint,omitempty"`
 	Images  *swarm.ImageRequest   `cbor:"190,keyasint,omitempty"`
+	Disk    bool                  `cbor:"122,keyasint,omitempty"`
 }
 
 // UpFrame is one message of an agent on an attached stream. Stream is set in
@@ -137,6 +138,7 @@ type UpFrame struct {
 	Offsite *swarm.OffsiteResponse `cbor:"131,keyasint,omitempty"`
 	Pulled  bool                   `cbor:"121,keyasint,omitempty"`
 	Images  *swarm.ImageResponse   `cbor:"190,keyasint,omitempty"`
+	Disk    *swarm.DiskUsage       `cbor:"122,keyasint,omitempty"`
 }
 
 // DownFrame is one message of a manager on an attached stream.

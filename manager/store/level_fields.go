@@ -387,6 +387,11 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.TaskStatus]("Incomplete"): swarm.ChangeLevel,
 		fieldOf[swarm.AssignedTask]("Startup"):  swarm.ChangeLevel,
 
+		fieldOf[swarm.Task]("LineageMove"):   swarm.ChangeLevel,
+		fieldOf[swarm.Desire]("LineageMove"): swarm.ChangeLevel,
+		fieldOf[swarm.TaskStatus]("Stray"):   swarm.ChangeLevel,
+		fieldOf[swarm.NodeHealth]("Largest"): swarm.ChangeLevel,
+
 		fieldOf[swarm.AssignedService]("Preview"): previewenv.Level,
 
 		fieldOf[Command]("Abandon"):           swarm.ChangeLevel,
