@@ -78,6 +78,11 @@ type Backup struct {
 	Warning string `cbor:"30,keyasint,omitempty" json:",omitempty"` // what a built-in command could not cover
 
 	Slots SlotSet `cbor:"31,keyasint,omitempty" json:",omitempty"` // the replicas whose data it holds; empty in backups by older builds
+
+	Set string `cbor:"60,keyasint,omitempty" json:",omitempty"` // shared by the backups of a stack that were taken together
+	// Temporary marks a backup that is only taken to fill another stack, and deleted soon afterwards. No
+	// service is stopped for it, so its files may not fit each other.
+	Temporary bool `cbor:"61,keyasint,omitempty" json:",omitempty"`
 }
 
 // BackupFailure classifies a failed backup. It is empty for any other cause.

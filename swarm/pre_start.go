@@ -74,6 +74,8 @@ func (id TaskID) IsPreStart() bool {
 type CompletedStep struct {
 	Step string `cbor:"1,keyasint,omitempty"`
 	For  Digest `cbor:"2,keyasint,omitempty"` // Spec of the step's service, which includes the step's own
+
+	Restore uint64 `cbor:"3,keyasint,omitempty" json:",omitempty"` // RestoreMark.Index of the data that it ran on
 }
 
 // MaxPreStartOutput is how many bytes of a pre_start step's output the cluster state keeps.

@@ -113,6 +113,10 @@ type Staging struct {
 	Automatic bool   `cbor:"20,keyasint,omitempty" json:",omitempty"` // with Drill: nobody asked for it, so it yields to all other work
 	Image     string `cbor:"21,keyasint,omitempty" json:",omitempty"` // of the service; see DrillHistory.Image
 
+	Set          string     `cbor:"60,keyasint,omitempty" json:",omitempty"` // shared by the restores of a stack, which switch together or not at all
+	Clients      ServiceSet `cbor:"61,keyasint,omitempty" json:",omitempty"` // these stop for the switch, and get a RestoreMark
+	SkipPreStart bool       `cbor:"62,keyasint,omitempty" json:",omitempty"` // see RestoreMark
+
 	Open bool `cbor:"40,keyasint,omitempty" json:",omitempty"` // with Drill: a user runs a command in the staged copy, and no result is recorded
 }
 

@@ -47,6 +47,8 @@ type StackRecord struct {
 
 	Stop StackStop `cbor:"270,keyasint,omitzero"`
 
+	Restored map[string]RestoreMark `cbor:"276,keyasint,omitempty" json:",omitempty"` // by service
+
 	VariablesPending bool `cbor:"255,keyasint,omitempty"` // the stored variables have changed since Head was rendered
 
 	// AutomaticDrills is the default of DrillPolicy.Automatic. It is set when the record is created, so

@@ -7,6 +7,8 @@ type StackStop struct {
 	By      string    `cbor:"1,keyasint,omitempty"`
 	At      time.Time `cbor:"2,keyasint,omitzero"`
 	Started time.Time `cbor:"3,keyasint,omitzero"` // zero while the stack is stopped
+
+	Restore string `cbor:"4,keyasint,omitempty" json:",omitempty"` // Staging.Set of the restore that has stopped the stack, and will start it
 }
 
 // IsStopped reports whether an operator has stopped the stack.

@@ -17,6 +17,7 @@ type RestoreRequest struct {
 
 	SkipVerify   bool // see swarm.Staging
 	OnlyIfLost   bool // see swarm.Staging
+	SkipPreStart bool // see swarm.Staging
 	AllowPreview bool // Volume may belong to a preview while From is another volume
 }
 
@@ -25,6 +26,8 @@ type AsideRequest struct {
 	Volume swarm.VolumeID
 	Node   swarm.NodeID // optional
 	ID     string       // optional: see swarm.AsideCopy
+
+	SkipPreStart bool // for an undo; see swarm.Staging
 }
 
 // PlannedRestore is what a RestoreRequest would do.

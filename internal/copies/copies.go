@@ -41,6 +41,7 @@ const (
 	Empty       Defect = "empty"        // it has no files
 	Lost        Defect = "lost"         // a backup that is missing or corrupt
 	FailedDrill Defect = "failed-drill" // a backup that could not be restored
+	Temporary   Defect = "temporary"    // a backup that was taken to fill another stack; see swarm.Backup
 )
 
 // Copy is one copy of a volume's data.
@@ -235,6 +236,8 @@ func (s State) backups(volume swarm.VolumeID) (list List) {
 			c.Defect, c.Verified = Lost, false
 		case b.Drill.Failed():
 			c.Defect = FailedDrill
+		case b.Temporary:
+			c.Defect = Temporary
 		}
 		list = append(list, c)
 	}

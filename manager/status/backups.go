@@ -37,6 +37,9 @@ type Backup struct {
 	NeverRestored bool   `json:"neverRestored,omitempty" doc:"no backup of the volume has passed a drill or been restored yet"`
 	Warning       string `json:"warning,omitempty" doc:"what the built-in command could not cover"`
 	Replicas      string `json:"replicas,omitempty" doc:"numbers of the replicas whose data it holds, such as 2 or 1-3"`
+
+	Set       string `json:"set,omitempty" doc:"ID of the backup of the whole stack that it belongs to"`
+	Temporary bool   `json:"temporary,omitempty" doc:"it was taken to fill another stack, and is deleted soon"`
 }
 
 // OffsiteCopy is the API view of a backup's copy on a backup target.
@@ -63,7 +66,7 @@ func BackupOf(s Snapshot, b swarm.Backup) Backup {
 	view := Backup{
 		Volume: s.shown(b.Volume), ID: b.ID, Service: string(b.Service), Node: string(b.Node), Hostname: s.listedHostname(b.Node),
 		Began: b.Began, Ended: optionalTime(b.Ended), Size: b.Size, Digest: string(b.Digest), By: b.By, Problem: b.Problem,
-		UID: b.Stamp.UID, Generation: b.Stamp.Generation, Replicas: string(b.Slots),
+		UID: b.Stamp.UID, Generation: b.Stamp.Generation, Replicas: string(b.Slots), Set: b.Set, Temporary: b.Temporary,
 		Type: string(b.Type), Files: b.Files, Failure: string(b.Failure),
 		Usable: s.usable(b), Where: s.backupLocation(b), Note: s.backupNote(b), Warning: b.Warning,
 	}

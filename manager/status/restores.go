@@ -16,7 +16,7 @@ type Restore struct {
 	Phase   string    `json:"phase" enum:"stopping,copying,starting,filling,done,returning,failed"`
 	Since   time.Time `json:"since" doc:"when the phase started"`
 	Node    string    `json:"node,omitempty" doc:"hostname of the node that the volume is restored to"`
-	Problem string    `json:"problem,omitempty" doc:"why the restore failed and the previous data was put back"`
+	Problem string    `json:"problem,omitempty" doc:"why the restore failed; in the phase done, why the application does not work on the restored data"`
 	By      string    `json:"by,omitempty"`
 
 	Note string `json:"note,omitempty" doc:"why the newest backup was not used"`
@@ -28,6 +28,7 @@ type Restore struct {
 	Undo string `json:"undo,omitempty" doc:"ID of the data that was set aside and is brought back instead of a backup"`
 
 	Replicas string `json:"replicas,omitempty" doc:"numbers of the replicas that get the data, such as 2 or 1-3"`
+	Set      string `json:"set,omitempty" doc:"ID of the restore of the whole stack that it belongs to"`
 
 	Step    string `json:"step,omitempty" doc:"what the restore is doing; absent once it has ended"`
 	Warning string `json:"warning,omitempty" doc:"a problem after the data was restored"`
@@ -44,7 +45,7 @@ func RestoreOf(s Snapshot, r swarm.Restore) Restore {
 		note = fmt.Sprintf("skipped the newer backup %s: %s", lost.ID, lost.Problem)
 	}
 	view := Restore{
-		Note: note, Undo: r.Staging.Undo, Replicas: string(r.Slots),
+		Note: note, Undo: r.Staging.Undo, Replicas: string(r.Slots), Set: r.Staging.Set,
 		Volume: s.shown(r.Volume), ID: r.ID, Backup: r.Backup, Phase: r.Phase.String(), Since: r.Since,
 		Node: s.listedHostname(r.To), Problem: r.Problem, By: r.By,
 		Began: optionalTime(r.Staging.Began), Drill: r.Staging.Drill, Warning: r.Staging.Warning, Failure: string(r.Staging.Failure),

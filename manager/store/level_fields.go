@@ -384,6 +384,15 @@ var since = sync.OnceValue(func() map[string]int {
 
 		fieldOf[swarm.Staging]("Open"): swarm.ChangeLevel,
 
+		fieldOf[swarm.Backup]("Set"):            swarm.ChangeLevel,
+		fieldOf[swarm.Backup]("Temporary"):      swarm.ChangeLevel,
+		fieldOf[swarm.Staging]("Set"):           swarm.ChangeLevel,
+		fieldOf[swarm.Staging]("Clients"):       swarm.ChangeLevel,
+		fieldOf[swarm.Staging]("SkipPreStart"):  swarm.ChangeLevel,
+		fieldOf[swarm.StackStop]("Restore"):     swarm.ChangeLevel,
+		fieldOf[swarm.StackRecord]("Restored"):  swarm.ChangeLevel,
+		fieldOf[swarm.CompletedStep]("Restore"): swarm.ChangeLevel,
+
 		fieldOf[swarm.TaskStatus]("Incomplete"): swarm.ChangeLevel,
 		fieldOf[swarm.AssignedTask]("Startup"):  swarm.ChangeLevel,
 
