@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gitswarm/gitswarm/manager/internal/ownership"
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -110,7 +110,7 @@ func (m *Controller) importFrom(ctx context.Context, node swarm.NodeID) error {
 		record, err := findBackup(view, backup.Volume, backup.ID)
 		switch {
 		case record.Failure == swarm.BackupCorrupt && record.Node == node:
-		case err != nil && ownership.Diverged(cluster, view.CopiesOf(backup.Volume), backup):
+		case err != nil && copies.Diverged(cluster, view.CopiesOf(backup.Volume), backup):
 		case err != nil || record.Problem != "": // it may have been running when the state was saved
 			if _, ok := view.BackupTarget(backup.Offsite.Target); !ok {
 				backup.Offsite = swarm.OffsiteCopy{}

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/offsite"
-	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -203,7 +203,7 @@ func (c *catalog) record(ctx context.Context, found []swarm.Backup, records map[
 	for _, backup := range found {
 		record, known := records[backup.ID]
 		// A rehearsal or a staging cluster, which does not own the target, wants all of its backups.
-		if !known && c.marker.Cluster == cluster.ID && ownership.Diverged(cluster, view.CopiesOf(backup.Volume), backup) {
+		if !known && c.marker.Cluster == cluster.ID && copies.Diverged(cluster, view.CopiesOf(backup.Volume), backup) {
 			continue
 		}
 		if backup.Lost() {

@@ -1,4 +1,4 @@
-package ownership
+package copies
 
 import "github.com/gitswarm/gitswarm/swarm"
 
