@@ -110,6 +110,10 @@ type Staging struct {
 
 	Undo string `cbor:"9,keyasint,omitempty" json:",omitempty"` // ID of the AsideCopy on Restore.To that takes the place of a backup
 
+	// Copy is the ID of a copy on a node that takes the place of a backup, or "file" for an upload. If Undo
+	// is the same, the files are used where they are. Otherwise they are read into a staged copy.
+	Copy string `cbor:"10,keyasint,omitempty" json:",omitempty"`
+
 	Automatic bool   `cbor:"20,keyasint,omitempty" json:",omitempty"` // with Drill: nobody asked for it, so it yields to all other work
 	Image     string `cbor:"21,keyasint,omitempty" json:",omitempty"` // of the service; see DrillHistory.Image
 
@@ -157,7 +161,12 @@ const (
 	CompleteStaged BackupTask = "complete"    // copy all but BackupRequest.Directories from the volume to the staged copy
 	StageAside     BackupTask = "stage aside" // copy the AsideCopy in BackupRequest.Undo to the staged copy
 	ListAside      BackupTask = "list aside"  // stream the volume's AsideCopy list
+	PackCopy       BackupTask = "pack copy"   // stream an archive of the copy whose ID is BackupRequest.ID
 )
+
+// UploadedFiles takes the place of the digest of an archive's files if a user has uploaded the archive.
+// The node then relies on the archive's checksum, and checks that it holds a volume.
+const UploadedFiles Digest = "uploaded"
 
 // SetAsideFor is how long a node retains a volume's previous contents after the volume is restored
 // or replaced.

@@ -100,6 +100,11 @@ type AsideCopy struct {
 	Since  time.Time   `cbor:"4,keyasint,omitzero"`
 	Stamp  VolumeStamp `cbor:"5,keyasint,omitzero"`
 	Slots  SlotSet     `cbor:"6,keyasint,omitempty" json:",omitempty"`
+
+	// Taken is the time of the data, if that can be long before Since: the last sync of a standby copy, or
+	// the last change to a deleted volume. Like Size, it is zero until the node has measured the copy.
+	Taken time.Time `cbor:"7,keyasint,omitzero" json:",omitzero"`
+	Size  int64     `cbor:"8,keyasint,omitempty" json:",omitempty"` // bytes on disk
 }
 
 // AsideReason records why data was set aside.

@@ -1,19 +1,26 @@
 package control
 
 import (
+	"io"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// RestoreRequest asks for a volume to be restored from a backup.
+// RestoreRequest asks for a volume to be restored from a backup, another copy or a file.
 type RestoreRequest struct {
 	Volume swarm.VolumeID
 	From   swarm.VolumeID // volume that the backup belongs to; defaults to Volume
 	Backup string         // defaults to the newest readable backup
 	Node   swarm.NodeID   // defaults to the volume's node, or to any suitable node if that is lost
 	Slots  swarm.SlotSet  // defaults to the replicas that Backup holds, or else to those that lost their data, or else to all
+
+	Copy     string       // in place of Backup: the ID of a copy of any kind
+	CopyNode swarm.NodeID // with Copy: the node that has it; defaults to Node, if that has one
+	AnyCopy  bool         // without Backup and Copy: if the data is lost, take the newest copy of any kind
+	File     io.Reader    // in place of Backup: a downloaded backup, which is read before the restore is returned
 
 	SkipVerify   bool // see swarm.Staging
 	OnlyIfLost   bool // see swarm.Staging
@@ -33,38 +40,23 @@ type AsideRequest struct {
 // PlannedRestore is what a RestoreRequest would do.
 type PlannedRestore struct {
 	Restore swarm.Restore
-	Backup  swarm.Backup
-	Newer   []DataCopy
+	Backup  swarm.Backup // zero unless Copy is a backup
+	Copy    copies.Copy
+	Newer   copies.List
 	Next    []PlannedStep // further restores, for the other replicas that the request concerns
 	Waits   string        // why the restore cannot stop its service yet
+
+	Replaces swarm.NodeID // has intact data that the restore sets aside
+	Failover bool         // Copy is the standby copy of a volume on a lost node, and a failover does the work
 }
 
-// PlannedStep is the restore of some replicas from one backup.
+// PlannedStep is the restore of some replicas from one copy.
 type PlannedStep struct {
-	Slots  swarm.SlotSet
-	Backup swarm.Backup
+	Slots    swarm.SlotSet
+	Backup   swarm.Backup
+	Copy     copies.Copy
+	Replaces swarm.NodeID
 }
-
-// DataCopy is a copy of a volume's data that is more recent than the backup to be restored.
-type DataCopy struct {
-	Kind      CopyKind
-	Node      swarm.NodeID // empty for a backup that is only stored off-site
-	Backup    string       // with CopyBackup
-	Taken     time.Time    // zero if the copy was in use until its node was last seen
-	Reachable bool
-}
-
-// CopyKind says how a DataCopy came to be.
-type CopyKind string
-
-// The kinds of copies.
-const (
-	CopyVolume     CopyKind = "volume" // the volume itself
-	CopyBackup     CopyKind = "backup"
-	CopyStandby    CopyKind = "standby"
-	CopyMoved      CopyKind = "moved"      // left behind by a move
-	CopyUnrecorded CopyKind = "unrecorded" // on a node's disk, but unknown to the cluster
-)
 
 // Response headers of a backup download.
 const (
@@ -83,17 +75,37 @@ type RestorePlan struct {
 	Replicas string        `json:"replicas,omitempty" doc:"numbers of the replicas that would get the data, such as 2 or 1-3"`
 	Next     []RestoreStep `json:"next,omitempty" doc:"further restores that the request needs; each takes a request of its own"`
 	Waits    string        `json:"waits,omitempty" doc:"why the restore would wait before it stops the service"`
+
+	Copy     *PlannedCopy `json:"copy,omitempty" doc:"set if a copy on a node is restored; backup is then empty"`
+	Replaces string       `json:"replaces,omitempty" doc:"hostname of the node whose intact data would be set aside"`
 }
 
-// RestoreStep is the restore of some replicas from one backup.
+// PlannedCopy is a copy on a node that a restore takes in place of a backup.
+type PlannedCopy struct {
+	Volume   string    `json:"volume"`
+	ID       string    `json:"id"`
+	Kind     string    `json:"kind" enum:"found,standby,moved,aside"`
+	Node     string    `json:"node" doc:"ID of the node that has it"`
+	Hostname string    `json:"hostname"`
+	Taken    time.Time `json:"taken" doc:"time of its data"`
+	Size     int64     `json:"size,omitempty"`
+	Defect   string    `json:"defect,omitempty" doc:"why it would not be taken by default"`
+
+	FailoverFrom string `json:"failover_from,omitempty" doc:"ID of the volume's lost node, if a failover should bring up the standby copy"`
+}
+
+// RestoreStep is the restore of some replicas from one copy.
 type RestoreStep struct {
 	Replicas string        `json:"replicas"`
 	Backup   status.Backup `json:"backup"`
+	Copy     *PlannedCopy  `json:"copy,omitempty"`
+	Replaces string        `json:"replaces,omitempty"`
 }
 
-// NewerCopy is a copy of a volume that has more recent data than a backup.
+// NewerCopy is a copy of a volume that has more recent data than the one to be restored.
 type NewerCopy struct {
-	Kind      string     `json:"kind" enum:"volume,backup,standby,moved,unrecorded"`
+	Kind      string     `json:"kind" enum:"volume,backup,standby,moved,unrecorded,aside" doc:"aside only if the request has copy or any_copy"`
+	ID        string     `json:"id,omitempty" doc:"selects the copy in a request"`
 	Node      string     `json:"node,omitempty" doc:"hostname; unset for a backup that is only stored off-site"`
 	Backup    string     `json:"backup,omitempty" doc:"backup ID"`
 	Taken     *time.Time `json:"taken,omitempty" doc:"time of its data; unset for the kinds volume and unrecorded"`

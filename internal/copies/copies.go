@@ -42,7 +42,12 @@ const (
 	Lost        Defect = "lost"         // a backup that is missing or corrupt
 	FailedDrill Defect = "failed-drill" // a backup that could not be restored
 	Temporary   Defect = "temporary"    // a backup that was taken to fill another stack; see swarm.Backup
+	Forked      Defect = "forked"       // a backup of another copy of this cluster; see Diverged
 )
+
+// Pending is the ID of deleted or replaced data that its node has not set aside yet, usually because
+// the node is down.
+const Pending = "pending"
 
 // Copy is one copy of a volume's data.
 type Copy struct {
@@ -75,6 +80,7 @@ func (c Copy) Usable() bool { return c.Reachable && c.Defect == Intact }
 // State is what a cluster knows about data. Records of other volumes are ignored.
 type State struct {
 	Now     time.Time
+	Cluster swarm.Cluster
 	Nodes   []swarm.Node
 	Records []swarm.KeptVolume
 	Backups []swarm.Backup
@@ -90,7 +96,7 @@ type State struct {
 func Of(volume swarm.VolumeID, s State) List {
 	s.Records = slices.DeleteFunc(slices.Clone(s.Records), func(v swarm.KeptVolume) bool { return v.ID != volume })
 	list := slices.Concat(s.recorded(), s.found(volume), s.aside(volume), s.backups(volume))
-	list.limitToSuccessors()
+	list.correctTimes()
 	list.addSizes(s.Disks)
 	slices.SortStableFunc(list, func(a, b Copy) int {
 		if a.Complete != b.Complete { // whatever the clocks of the nodes say
@@ -99,19 +105,41 @@ func Of(volume swarm.VolumeID, s State) List {
 			}
 			return 1
 		}
-		return cmp.Or(b.Taken.Compare(a.Taken), slices.Index(kinds, a.Kind)-slices.Index(kinds, b.Kind),
+		return cmp.Or(b.Taken.Compare(a.Taken), a.rank()-b.rank(),
 			cmp.Compare(b.Stamp.Generation, a.Stamp.Generation), cmp.Compare(b.ID, a.ID))
 	})
 	return list
 }
 
-func (s State) node(id swarm.NodeID) (member, up bool) {
+// rank orders copies whose data is equally old. A retired standby copy follows the files that it copied.
+func (c Copy) rank() int {
+	rank := 2 * slices.Index(kinds, c.Kind)
+	if c.Aside.Reason == swarm.AsideStandby {
+		rank++
+	}
+	return rank
+}
+
+func (s State) findNode(id swarm.NodeID) *swarm.Node {
 	for i := range s.Nodes {
 		if s.Nodes[i].ID == id {
-			return true, s.Nodes[i].State != swarm.NodeDown
+			return &s.Nodes[i]
 		}
 	}
-	return false, false
+	return nil
+}
+
+func (s State) node(id swarm.NodeID) (member, up bool) {
+	node := s.findNode(id)
+	return node != nil, node != nil && node.State != swarm.NodeDown
+}
+
+// lastSeen returns when a member of the cluster could last have written to its disk.
+func (s State) lastSeen(node *swarm.Node) time.Time {
+	if node.State == swarm.NodeDown && !node.Since.IsZero() {
+		return node.Since
+	}
+	return s.Now
 }
 
 // recorded returns the live copies, their standby copies, and the copies that moves have left.
@@ -120,7 +148,9 @@ func (s State) recorded() (list List) {
 		c := Copy{Volume: v.ID, Node: v.Node, Stamp: v.Stamp, Slots: v.Slots, Record: v}
 		member, up := s.node(v.Node)
 		switch c.Reachable = up; {
-		case v.Mount != nil || !v.Dropped.IsZero():
+		case v.Mount != nil:
+		case !v.Dropped.IsZero():
+			list = append(list, s.pending(v)...)
 		case v.Current():
 			c.ID, c.Kind, c.Taken, c.Complete = string(Live), Live, s.Now, true
 			if c.Verified = up && v.Fault == ""; v.Fault != "" {
@@ -133,6 +163,22 @@ func (s State) recorded() (list List) {
 		}
 	}
 	return list
+}
+
+// pending returns the data of a dropped volume that its node has yet to set aside.
+func (s State) pending(v swarm.KeptVolume) List {
+	node := s.findNode(v.Node)
+	if node == nil || !v.Aside {
+		return nil
+	}
+	report := node.Description.Volumes
+	if _, exists := report.Find(v.ID); !exists && report != nil && !report.Partial && !report.Awaited {
+		return nil
+	}
+	return List{{
+		Volume: v.ID, ID: Pending, Kind: Aside, Node: v.Node, Stamp: v.Stamp, Slots: v.Slots,
+		Taken: earlier(v.Dropped, s.lastSeen(node)), Record: v,
+	}}
 }
 
 func (s State) standby(v swarm.KeptVolume) List {
@@ -153,30 +199,35 @@ func (s State) standby(v swarm.KeptVolume) List {
 	return List{c}
 }
 
-// found returns the directories that nodes report and that have no record, as after a cluster restore or
-// when a host has joined again. Nobody knows when they were last written, so they count as recent.
+// found returns the directories that nodes report and that no record accounts for, as after a cluster restore
+// or when a host has joined again. Nobody knows when they were last written, so they count as recent, unless
+// something shows that the volume went on without them.
 func (s State) found(volume swarm.VolumeID) (list List) {
-	for _, v := range swarm.UnrecordedCopies(volume, s.Nodes, s.Records) {
-		_, up := s.node(v.Node)
+	newest := swarm.UnrecordedCopies(volume, s.Nodes, s.Records)
+	for i := range s.Nodes {
+		node := &s.Nodes[i]
+		disk, exists := node.Description.Volumes.Find(volume)
+		accounts := func(v swarm.KeptVolume) bool { return v.Node == node.ID && (v.Fault == "" || disk.Stamp.UID == "") }
+		if !exists || slices.ContainsFunc(s.Records, accounts) {
+			continue
+		}
+		v := swarm.KeptVolume{ID: volume, Node: node.ID, Created: disk.Stamp.Created, Stamp: disk.Stamp, Slots: disk.Slots}
 		c := Copy{
 			Volume: volume, ID: string(Found), Kind: Found, Node: v.Node, Stamp: v.Stamp, Slots: v.Slots,
-			Taken: s.Now, Reachable: up, Record: v,
+			Taken: s.lastSeen(node), Reachable: node.State != swarm.NodeDown, Record: v,
 		}
-		if s.outdated(v) {
-			c.Defect = Outdated
+		superseded := !slices.ContainsFunc(newest, func(n swarm.KeptVolume) bool { return n.Node == v.Node })
+		if superseded || disk.MovedTo != "" || s.outdated(v) {
+			c.Defect, c.Taken = Outdated, disk.Stamp.Since // the only time that is known
 		}
 		list = append(list, c)
 	}
 	return list
 }
 
-// outdated reports whether found files were left by a move, or are not the data that the volume's record
-// expects. Since distinguishes generations that got the same number after a cluster restore.
+// outdated reports whether found files are not the data that the volume's record expects. Since
+// distinguishes generations that got the same number after a cluster restore.
 func (s State) outdated(found swarm.KeptVolume) bool {
-	node := &s.Nodes[slices.IndexFunc(s.Nodes, func(n swarm.Node) bool { return n.ID == found.Node })]
-	if disk, _ := node.Description.Volumes.Find(found.ID); disk.MovedTo != "" {
-		return true
-	}
 	expected := false
 	for _, v := range s.Records {
 		sameSlots := v.Slots == "" || found.Slots == "" || v.Slots.Overlaps(found.Slots)
@@ -203,13 +254,13 @@ func (s State) aside(volume swarm.VolumeID) (list List) {
 			}
 			c := Copy{
 				Volume: volume, ID: a.ID, Kind: Aside, Node: node.ID, Stamp: a.Stamp, Slots: a.Slots,
-				Taken: a.Since, Reachable: node.State != swarm.NodeDown, Aside: a,
+				Taken: cmp.Or(a.Taken, a.Since), Size: a.Size, Reachable: node.State != swarm.NodeDown, Aside: a,
 			}
 			switch a.Reason {
 			case swarm.AsideEmpty:
 				c.Defect = Empty
-			case swarm.AsideStandby: // the time of its last sync is unknown
-				c.Taken = a.Stamp.Since
+			case swarm.AsideStandby: // a node with an older build does not report the last sync
+				c.Taken = cmp.Or(a.Taken, a.Stamp.Since)
 			}
 			list = append(list, c)
 		}
@@ -234,6 +285,8 @@ func (s State) backups(volume swarm.VolumeID) (list List) {
 		switch {
 		case b.Lost():
 			c.Defect, c.Verified = Lost, false
+		case s.forked(b):
+			c.Defect = Forked
 		case b.Drill.Failed():
 			c.Defect = FailedDrill
 		case b.Temporary:
@@ -244,19 +297,11 @@ func (s State) backups(volume swarm.VolumeID) (list List) {
 	return list
 }
 
-// limitToSuccessors corrects the time of data that was set aside late. A node that was down sets its copy
-// aside when it returns, but the copy has no write from after a later generation took its place.
-func (l List) limitToSuccessors() {
-	for i := range l {
-		if l[i].Kind != Aside {
-			continue
-		}
-		for j := range l {
-			if next := l[j].Stamp; next.Supersedes(l[i].Stamp) && next.Since.Before(l[i].Taken) {
-				l[i].Taken = next.Since
-			}
-		}
-	}
+// forked reports whether a backup must not pass for this cluster's newest. A cluster that only reads a
+// bucket, such as a rehearsal, wants the backups of the cluster that writes to it.
+func (s State) forked(b swarm.Backup) bool {
+	readOnly := func(t swarm.BackupTarget) bool { return t.ReadOnly && t.Name == b.Offsite.Target }
+	return Diverged(s.Cluster, s.Records, b) && !s.Cluster.Epoch.Rehearsal() && !slices.ContainsFunc(s.Targets, readOnly)
 }
 
 // addSizes fills in what nodes have measured.

@@ -89,3 +89,65 @@ func TestFoundFilesOfOtherDataAreOutdated(t *testing.T) {
 		}
 	}
 }
+
+func TestUndoTakesTheDataThatWasLastInUse(t *testing.T) {
+	aside := func(id string, reason swarm.AsideReason, since int, of swarm.VolumeStamp) swarm.AsideCopy {
+		return swarm.AsideCopy{Volume: volume, ID: id, Reason: reason, Since: hour(since), Stamp: of}
+	}
+	down := swarm.Node{ID: "w1", State: swarm.NodeDown, Since: hour(1)}
+	dropped := swarm.KeptVolume{ID: volume, Node: "w1", Stamp: stamp(1, 0), Dropped: hour(2), Aside: true}
+	retired, idle := aside("retired", swarm.AsideStandby, 5, stamp(2, 2)), aside("deleted", swarm.AsideDeleted, 4, stamp(2, 2))
+	retired.Taken, idle.Taken = hour(4), hour(3)
+	for want, s := range map[string]copies.State{
+		"replaced": { // after a failover from w1, which is still down
+			Nodes:   []swarm.Node{down, node("w2", swarm.NodeReady, aside("replaced", swarm.AsideReplaced, 3, stamp(2, 2)))},
+			Records: []swarm.KeptVolume{dropped, {ID: volume, Node: "w2", Stamp: stamp(3, 3)}},
+		},
+		copies.Pending: { // older data is no substitute for that on w1
+			Nodes:   []swarm.Node{down, node("w2", swarm.NodeReady, aside("retired", swarm.AsideStandby, 3, stamp(1, 0)))},
+			Records: []swarm.KeptVolume{dropped},
+		},
+		"deleted": {Nodes: []swarm.Node{ // its standby copy was synced after its last write
+			node("w1", swarm.NodeReady, aside("empty", swarm.AsideEmpty, 6, stamp(3, 5)), idle), node("w2", swarm.NodeReady, retired),
+		}},
+	} {
+		s.Now = hour(7)
+		if got, _ := copies.Of(volume, s).ForUndo(); got.ID != want {
+			t.Errorf("got %q, want %q", got.ID, want)
+		}
+	}
+}
+
+func TestRestoreTakesAnyCopyOnlyIfTheDataIsLost(t *testing.T) {
+	for want, change := range map[string]func(*copies.State){
+		"backup":  func(*copies.State) {},
+		"standby": func(s *copies.State) { s.Nodes[0].State = swarm.NodeDown },
+		"deleted": func(s *copies.State) {
+			s.Records, s.Nodes[0] = nil, node("w1", swarm.NodeReady, swarm.AsideCopy{Volume: volume, ID: "deleted", Since: hour(5), Stamp: stamp(2, 2)})
+		},
+		"found": func(s *copies.State) {
+			s.Records[0].Fault = swarm.VolumeMissing
+			s.Nodes[1].Description.Volumes.Copies = []swarm.VolumeCopy{{ID: volume, Stamp: stamp(2, 2)}}
+		},
+	} {
+		s := copies.State{
+			Now:     hour(6),
+			Nodes:   []swarm.Node{node("w1", swarm.NodeReady), node("w2", swarm.NodeReady), node("w3", swarm.NodeReady)},
+			Records: []swarm.KeptVolume{{ID: volume, Node: "w1", Stamp: stamp(2, 2), Standby: swarm.StandbyCopy{Node: "w2", Taken: hour(4), Stamp: stamp(2, 2)}}},
+			Backups: []swarm.Backup{
+				{Volume: volume, ID: "backup", Node: "w2", Began: hour(3), Ended: hour(3), Stamp: stamp(2, 2)},
+				{ // by a cluster that was restored from this one's state
+					Volume: volume, ID: "forked", Node: "w2", Began: hour(5), Ended: hour(5), Epoch: "other",
+					Stamp: swarm.VolumeStamp{UID: "b", Generation: 3, Since: hour(4), Epoch: "other"},
+				},
+			},
+		}
+		s.Nodes[2].Description.Volumes.Copies = []swarm.VolumeCopy{{ID: volume, Stamp: stamp(1, 0)}}
+		if change(&s); s.Records == nil {
+			s.Backups, s.Nodes = s.Backups[:1], s.Nodes[:2]
+		}
+		if got, err := copies.Of(volume, s).ForRestore(s.Now); got.ID != want || err != nil {
+			t.Errorf("got %q and %v, want %q", got.ID, err, want)
+		}
+	}
+}

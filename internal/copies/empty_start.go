@@ -30,7 +30,7 @@ func (s State) AbandonedAt(volume swarm.VolumeID, slot int) (at time.Time) {
 // There are none if the slot has live or found data, which it uses. Data whose generation began before an
 // abandonment does not count, even if another cluster has backed it up since.
 func Awaiting(volume swarm.VolumeID, slot int, s State) List {
-	list := Of(volume, s)
+	list := Of(volume, s).Where(func(c Copy) bool { return c.Kind != Found || c.Stamp.UID != "" }) // those could be anything
 	inUse := list.OfKind(Live, Found)
 	has := func(c Copy) bool { return slot == 0 || c.Slots == "" || c.Slots.Has(slot) }
 	if slices.ContainsFunc(inUse, has) || !s.canAbandon() {

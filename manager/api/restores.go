@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/manager/api/access"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -93,13 +94,24 @@ func (s *Server) planRestore(ctx context.Context, in *struct{ Body volumeRestore
 		view.Note = restore.Note
 	}
 	for _, c := range plan.Newer {
-		newer := NewerCopy{Kind: string(c.Kind), Node: snap.Hostname(c.Node), Backup: c.Backup, Reachable: c.Reachable}
-		if !c.Taken.IsZero() {
-			newer.Taken = &c.Taken
+		if c.Kind != copies.Aside || request.AnyCopy || request.Copy != "" { // older clients do not know that kind
+			view.Newer = append(view.Newer, newerCopy(snap, c))
 		}
-		view.Newer = append(view.Newer, newer)
 	}
 	return answer(view)
+}
+
+func newerCopy(snap status.Snapshot, c copies.Copy) NewerCopy {
+	newer := NewerCopy{Kind: string(c.Kind), ID: c.ID, Node: snap.Hostname(c.Node), Taken: &c.Taken, Reachable: c.Reachable}
+	switch c.Kind {
+	case copies.Live:
+		newer.Kind, newer.Taken = "volume", nil
+	case copies.Found:
+		newer.Kind, newer.Taken = "unrecorded", nil
+	case copies.Backup:
+		newer.Backup = c.ID
+	}
+	return newer
 }
 
 func (s *Server) cancelRestore(ctx context.Context, in *struct{ Body volumeBackupBody }) (*body[Done], error) {

@@ -12,7 +12,9 @@ func (v *View) DataState(id swarm.VolumeID) copies.State {
 
 // DataStateAmong is DataState for a caller that has all nodes already. Listing them is most of the cost.
 func (v *View) DataStateAmong(id swarm.VolumeID, nodes []swarm.Node) copies.State {
+	cluster, _ := v.Cluster()
 	return copies.State{
-		Now: v.Now(), Nodes: nodes, Records: v.CopiesOf(id), Backups: v.BackupsOf(id), Targets: v.BackupTargets(), Abandoned: v.abandonmentsOf(id),
+		Now: v.Now(), Cluster: cluster, Nodes: nodes, Records: v.CopiesOf(id), Backups: v.BackupsOf(id), Targets: v.BackupTargets(),
+		Abandoned: v.abandonmentsOf(id),
 	}
 }

@@ -393,6 +393,10 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.StackRecord]("Restored"):  swarm.ChangeLevel,
 		fieldOf[swarm.CompletedStep]("Restore"): swarm.ChangeLevel,
 
+		fieldOf[swarm.Staging]("Copy"):    swarm.ChangeLevel,
+		fieldOf[swarm.AsideCopy]("Taken"): swarm.ChangeLevel,
+		fieldOf[swarm.AsideCopy]("Size"):  swarm.ChangeLevel,
+
 		fieldOf[swarm.TaskStatus]("Incomplete"): swarm.ChangeLevel,
 		fieldOf[swarm.AssignedTask]("Startup"):  swarm.ChangeLevel,
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/controller"
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -70,7 +71,9 @@ func (m *Controller) PlanRestore(ctx context.Context, request control.RestoreReq
 		if err := t.checkNextSteps(ctx, view, request, job.next); err != nil {
 			return err
 		}
-		plan := control.PlannedRestore{Restore: job.Restore, Backup: job.backup, Newer: newerCopies(view, job.backup)}
+		list := copies.Of(job.backup.Volume, view.DataState(job.backup.Volume))
+		from, _ := list.OfKind(copies.Backup).Named(job.backup.ID, "").Newest()
+		plan := control.PlannedRestore{Restore: job.Restore, Backup: job.backup, Copy: from, Newer: list.NewerThan(from)}
 		for _, step := range job.next {
 			plan.Next = append(plan.Next, control.PlannedStep{Slots: step.slots, Backup: step.backup})
 		}

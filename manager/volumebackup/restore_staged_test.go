@@ -498,8 +498,11 @@ func TestPlanListsNewerCopies(t *testing.T) {
 		plan, err := c.PlanRestore(c.Context(), control.RestoreRequest{Volume: "shop/data"})
 		c.want("error", err, nil)
 		c.want("backup", plan.Backup.ID, "1")
-		want := []control.DataCopy{{Kind: control.CopyVolume, Node: "n1"}, {Kind: control.CopyBackup, Node: "n1", Backup: "2", Taken: c.lastBackup().Began}}
-		c.want("newer copies", fmt.Sprint(plan.Newer), fmt.Sprint(want))
+		var newer []string
+		for _, found := range plan.Newer {
+			newer = append(newer, fmt.Sprint(found.ID, " ", found.Node, " ", found.Reachable))
+		}
+		c.want("newer copies", fmt.Sprint(newer), "[live n1 false 2 n1 false]")
 		c.want("records", len(c.Restores()), 0)
 	})
 }
