@@ -80,6 +80,9 @@ type Startup struct {
 	DataDirs []string `cbor:"3,keyasint,omitempty"`
 	// Generation is that of the task. A restart by an operator accepts data that is incomplete.
 	Generation uint64 `cbor:"4,keyasint,omitempty"`
+	// Claimed has the targets of the bind mounts whose host directories the cluster has a record of. The
+	// value is when a user last abandoned the files, in Unix nanoseconds, or 0. Runs have this field too.
+	Claimed map[string]int64 `cbor:"9,keyasint,omitempty" json:",omitempty"`
 	// Protected is set if the service has file backups or a standby copy. The node then reports StrayData.
 	Protected bool `cbor:"5,keyasint,omitempty" json:",omitempty"`
 }

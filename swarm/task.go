@@ -252,6 +252,12 @@ type TaskStatus struct {
 	// container that first filled it ended before it served.
 	Incomplete string `cbor:"360,keyasint,omitempty" json:",omitempty"`
 
+	// MissingDirectory is the target of a bind mount whose host directory has lost its files. The node
+	// creates no container until they are back or abandoned.
+	MissingDirectory string `cbor:"365,keyasint,omitempty" json:",omitempty"`
+	// EmptyMounts has bit i set if the node has never seen a file in the host directory of the spec's i-th mount.
+	EmptyMounts uint64 `cbor:"366,keyasint,omitempty" json:",omitempty"`
+
 	Stray StrayData `cbor:"361,keyasint,omitzero" json:",omitzero"` // reported only with Startup.Protected
 }
 

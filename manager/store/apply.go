@@ -97,6 +97,8 @@ func (ch *change) command(c Command) error {
 		return ch.operate(*c.Operate)
 	case c.PutGrants != nil:
 		return ch.putGrants(*c.PutGrants)
+	case c.AbandonDirectory != nil:
+		return ch.abandonDirectory(*c.AbandonDirectory)
 	case c.Abandon != nil:
 		return ch.abandon(c.Abandon, c.DropVolumes)
 	case c.DropVolumes != nil:

@@ -167,6 +167,7 @@ func (ch *change) removeNode(id swarm.NodeID) error {
 			remove(ch.txn, tableRemoved, r)
 		}
 	}
+	ch.dropClaimsOn(id)
 	remove(ch.txn, tableNodes, node)
 	put(ch.txn, tableRemoved, removed{Node: id, At: ch.now})
 	ch.marks.written(id)

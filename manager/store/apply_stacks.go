@@ -201,6 +201,7 @@ func (ch *change) renameStack(from, to swarm.StackName) (swarm.StackRecord, bool
 		names[from], record.FormerNames = ch.index, names
 	}
 	ch.renameKeyspace(from, to)
+	ch.renameClaims(from, to)
 
 	for _, t := range values(ch.tasks.of(from)) {
 		t.Service = swarm.NewServiceID(to, t.Service.Name())

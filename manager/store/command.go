@@ -5,6 +5,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/copies"
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/internal/previewenv"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -94,6 +95,8 @@ type Command struct {
 	AdoptVolume *AdoptVolume `cbor:"160,keyasint,omitempty"` // operator
 
 	Abandon []copies.Abandonment `cbor:"167,keyasint,omitempty"` // operator; alone, or with DropVolumes
+
+	AbandonDirectory *hostdir.Directory `cbor:"366,keyasint,omitempty"` // operator
 
 	KeepVolumes []swarm.VolumeID `cbor:"161,keyasint,omitempty"` // the leader: orphans that are needed again, and no longer expire
 
@@ -222,6 +225,8 @@ type Decide struct {
 	ServiceRenames []swarm.ServiceRename `cbor:"350,keyasint,omitempty"` // of the rollout that the decision begins
 
 	Givers []swarm.Endpoint `cbor:"370,keyasint,omitempty"` // of other stacks, without what Endpoints take over
+
+	HostDirectories hostdir.Update `cbor:"365,keyasint,omitzero" json:",omitzero"`
 }
 
 // ReportStatus is what agents said of their tasks.

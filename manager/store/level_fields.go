@@ -400,6 +400,12 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.TaskStatus]("Incomplete"): swarm.ChangeLevel,
 		fieldOf[swarm.AssignedTask]("Startup"):  swarm.ChangeLevel,
 
+		fieldOf[swarm.TaskStatus]("MissingDirectory"): swarm.ChangeLevel,
+		fieldOf[swarm.TaskStatus]("EmptyMounts"):      swarm.ChangeLevel,
+		fieldOf[Decide]("HostDirectories"):            swarm.ChangeLevel,
+		fieldOf[Command]("AbandonDirectory"):          swarm.ChangeLevel,
+		fieldOf[row]("HostDirectory"):                 swarm.ChangeLevel,
+
 		fieldOf[swarm.Task]("LineageMove"):   swarm.ChangeLevel,
 		fieldOf[swarm.Desire]("LineageMove"): swarm.ChangeLevel,
 		fieldOf[swarm.TaskStatus]("Stray"):   swarm.ChangeLevel,

@@ -12,6 +12,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/copies"
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/internal/kv"
 	"github.com/gitswarm/gitswarm/internal/previewenv"
 	"github.com/gitswarm/gitswarm/internal/util/codec"
@@ -48,6 +49,8 @@ type row struct {
 	VolumeName *swarm.VolumeName `cbor:"161,keyasint,omitempty"`
 
 	Abandonment *copies.Abandonment `cbor:"167,keyasint,omitempty"`
+
+	HostDirectory *hostdir.Claim `cbor:"366,keyasint,omitempty"`
 
 	Variables *Variables `cbor:"255,keyasint,omitempty"`
 	Generated *Generated `cbor:"530,keyasint,omitempty"`
@@ -97,6 +100,7 @@ func writeState(to io.Writer, txn *memdb.Txn) error {
 	writeTable(w, txn, tableVolumes, func(v *swarm.KeptVolume) row { return row{Volume: v} })
 	writeTable(w, txn, tableVolumeNames, func(v *swarm.VolumeName) row { return row{VolumeName: v} })
 	writeTable(w, txn, tableAbandonments, func(v *copies.Abandonment) row { return row{Abandonment: v} })
+	writeTable(w, txn, tableHostDirectories, func(v *hostdir.Claim) row { return row{HostDirectory: v} })
 	writeTable(w, txn, tableGrants, func(v *grants) row { return row{Grants: v} })
 	writeTable(w, txn, tableEvents, func(v *numbered) row { return row{Event: v} })
 	writeTable(w, txn, tableAudit, func(v *numbered) row { return row{Audit: v} })
@@ -328,6 +332,8 @@ func (r row) put(txn *memdb.Txn, tasks *tasks) error {
 		return txn.Insert(tableVolumes, r.Volume)
 	case r.Abandonment != nil:
 		return txn.Insert(tableAbandonments, r.Abandonment)
+	case r.HostDirectory != nil:
+		return txn.Insert(tableHostDirectories, r.HostDirectory)
 	case r.VolumeName != nil:
 		return txn.Insert(tableVolumeNames, r.VolumeName)
 	case r.Grants != nil:

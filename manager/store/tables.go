@@ -10,6 +10,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/copies"
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/internal/kv"
 	"github.com/gitswarm/gitswarm/internal/previewenv"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -113,6 +114,7 @@ func schema() *memdb.DBSchema {
 	table(s, tableEndpoints, key[swarm.Endpoint]{func(v *swarm.Endpoint) string { return string(v.Service) }})
 	table(s, tableVolumeNames, key[swarm.VolumeName]{func(v *swarm.VolumeName) string { return string(v.ID) }})
 	table(s, tableAbandonments, key[copies.Abandonment]{func(v *copies.Abandonment) string { return abandonmentKey(v.Volume, v.Slots) }})
+	table(s, tableHostDirectories, key[hostdir.Claim]{(*hostdir.Claim).Key})
 	table(s, tableGrants, key[grants]{func(*grants) string { return tableGrants }})
 	table(s, tableCluster, key[swarm.Cluster]{func(*swarm.Cluster) string { return tableCluster }})
 	table(s, tableTokens, key[swarm.UserToken]{func(v *swarm.UserToken) string { return v.ID }})

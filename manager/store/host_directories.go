@@ -1,0 +1,78 @@
+package store
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/gitswarm/gitswarm/internal/hostdir"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+const tableHostDirectories = "host_directories"
+
+// HostDirectories returns all claims to host directories, sorted by service.
+func (v *View) HostDirectories() hostdir.Claims {
+	return list[hostdir.Claim](v.txn, tableHostDirectories, byID)
+}
+
+// HostDirectoriesOf returns the claims that a stack's services have made. The stack may no longer exist.
+func (v *View) HostDirectoriesOf(stack swarm.StackName) hostdir.Claims {
+	return list[hostdir.Claim](v.txn, tableHostDirectories, byIDPrefix, string(stack)+"/")
+}
+
+// updateClaims applies a decision's update. Since it was taken, a node may have been removed or a
+// directory abandoned.
+func (ch *change) updateClaims(stack swarm.StackName, update hostdir.Update) {
+	for _, claim := range update.Drop {
+		if old, found := get[hostdir.Claim](ch.txn, tableHostDirectories, claim.Key()); found {
+			remove(ch.txn, tableHostDirectories, old)
+		}
+	}
+	for _, claim := range update.Put {
+		old, _ := get[hostdir.Claim](ch.txn, tableHostDirectories, claim.Key())
+		_, isMember := get[swarm.Node](ch.txn, tableNodes, string(claim.Node))
+		if isMember && claim.Service.Stack() == stack && !old.Abandoned.After(claim.Abandoned) {
+			put(ch.txn, tableHostDirectories, claim)
+			ch.marks.node(claim.Node)
+		}
+	}
+}
+
+// abandonDirectory releases all claims to a directory.
+func (ch *change) abandonDirectory(dir hostdir.Directory) error {
+	claims := ch.view().HostDirectories().Where(func(c hostdir.Claim) bool { return c.Directory() == dir })
+	if len(claims) == 0 {
+		return fmt.Errorf("abandon host directory %s: %w", dir.Path, ErrNotFound)
+	}
+	var stacks []swarm.StackName
+	for _, claim := range claims {
+		claim.Abandoned, claim.Released = ch.now, true
+		put(ch.txn, tableHostDirectories, claim)
+		stacks = append(stacks, claim.Service.Stack())
+	}
+	node, _ := get[swarm.Node](ch.txn, tableNodes, string(dir.Node))
+	for _, stack := range slices.Compact(stacks) {
+		ch.marks.stack(stack)
+		text := fmt.Sprintf("host directory %s on %s was abandoned%s and may start empty", dir.Path, nameOf(node), ch.byWhom())
+		ch.event(swarm.Event{Kind: "volume", Stack: stack, Node: dir.Node, Text: text})
+	}
+	ch.marks.node(dir.Node)
+	return nil
+}
+
+func (ch *change) dropClaimsOn(node swarm.NodeID) {
+	for _, claim := range ch.view().HostDirectories() {
+		if claim.Node == node {
+			remove(ch.txn, tableHostDirectories, claim)
+		}
+	}
+}
+
+// renameClaims gives a renamed stack its claims. They replace those of an earlier stack with the new name.
+func (ch *change) renameClaims(from, to swarm.StackName) {
+	for _, claim := range ch.view().HostDirectoriesOf(from) {
+		remove(ch.txn, tableHostDirectories, claim)
+		claim.Service = swarm.NewServiceID(to, claim.Service.Name())
+		put(ch.txn, tableHostDirectories, claim)
+	}
+}
