@@ -243,6 +243,11 @@ var problemScenarios = map[status.Code]problemScenario{
 	"data-incomplete":    always(func(c *problemCluster) { c.task(0).Status.Incomplete = "/data" }),
 	"volume-faulty":      always(func(c *problemCluster) { c.Volumes[0].Fault = swarm.VolumeMissing }),
 	"volume-unavailable": always(func(c *problemCluster) { c.Volumes[0].Node = "removed" }),
+	"volume-misplaced":   always(func(c *problemCluster) { c.db().Constraints = []string{"node.hostname==w2"} }),
+	"service-pinned": always(func(c *problemCluster) {
+		c.web().Constraints = []string{"node.hostname==removed"}
+		c.addTask("web", 3, "", swarm.TaskPending, time.Hour)
+	}),
 	"failover-running": always(func(c *problemCluster) {
 		c.keepStandby(0)
 		c.Volumes[0].Node, c.Volumes[0].Standby.Promotion.Began = "removed", c.Now

@@ -7,7 +7,7 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// AsideCopy is the API view of data that `gitswarm volume undo` can bring back.
+// AsideCopy is the API view of data that a node has set aside.
 type AsideCopy struct {
 	Volume   string    `json:"volume"`
 	ID       string    `json:"id"`

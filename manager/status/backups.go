@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -67,11 +68,16 @@ func BackupOf(s Snapshot, b swarm.Backup) Backup {
 		Volume: s.shown(b.Volume), ID: b.ID, Service: string(b.Service), Node: string(b.Node), Hostname: s.listedHostname(b.Node),
 		Began: b.Began, Ended: optionalTime(b.Ended), Size: b.Size, Digest: string(b.Digest), By: b.By, Problem: b.Problem,
 		UID: b.Stamp.UID, Generation: b.Stamp.Generation, Replicas: string(b.Slots), Set: b.Set, Temporary: b.Temporary,
-		Type: string(b.Type), Files: b.Files, Failure: string(b.Failure),
-		Usable: s.usable(b), Where: s.backupLocation(b), Note: s.backupNote(b), Warning: b.Warning,
+		Type: string(b.Type), Files: b.Files, Failure: string(b.Failure), Warning: b.Warning,
 	}
-	if _, ok := s.Record(b.Service.Stack()); b.Good() {
-		view.NeverRestored = ok && s.lastRestored(b.Volume).IsZero()
+	// The note depends only on the backups from before the volume started empty, so the others are not listed.
+	started := b.Identity(s.recordsOf(b.Volume)).Created
+	related := slices.DeleteFunc(slices.Clone(s.backupsOf(b.Volume)), func(old swarm.Backup) bool { return !old.Began.Before(started) })
+	list := s.copiesWith(b.Volume, append(related, b))
+	if c, ok := completed(list).Where(func(c copies.Copy) bool { return c.ID == b.ID }).Newest(); ok {
+		_, deployed := s.Record(b.Service.Stack())
+		view.Usable, view.Where, view.Note = c.Reachable && c.Defect != copies.FailedDrill, s.where(c), s.backupNote(list, c)
+		view.NeverRestored = deployed && s.lastRestored(b.Volume).IsZero()
 	}
 	if c := b.Offsite; c.Target != "" {
 		view.Offsite = &OffsiteCopy{
@@ -86,11 +92,11 @@ func BackupOf(s Snapshot, b swarm.Backup) Backup {
 }
 
 // backupNote returns why a successful backup may not be usable, now or later.
-func (s Snapshot) backupNote(b swarm.Backup) string {
-	onlyLocal := !b.Offsite.Stored()
+func (s Snapshot) backupNote(list copies.List, c copies.Copy) string {
+	b, onlyLocal := c.Backup, !isOffsite(c)
 	switch {
-	case !b.Good():
-		return ""
+	case !onlyLocal && !c.Reachable:
+		return "backup target " + c.Target + " was removed"
 	case onlyLocal && b.Node == "":
 		return cmp.Or(b.Offsite.Problem, "it has no copy left")
 	case onlyLocal && s.NodeState(b.Node) == swarm.NodeDown:
@@ -101,7 +107,7 @@ func (s Snapshot) backupNote(b swarm.Backup) string {
 		return "failed a restore drill: " + b.Drill.Problem
 	case b.Warning != "":
 		return b.Warning
-	case s.hasBackupBeforeReset(b):
+	case followsReset(list, c):
 		return "taken after the volume started empty; older backups have the earlier data"
 	case onlyLocal && b.Offsite.Problem != "":
 		return "not uploaded to " + b.Offsite.Target + ": " + b.Offsite.Problem
@@ -111,40 +117,10 @@ func (s Snapshot) backupNote(b swarm.Backup) string {
 	return ""
 }
 
-// usable reports whether a backup can be read now and is not known to be damaged.
-func (s Snapshot) usable(b swarm.Backup) bool {
-	return s.readable(b) && !b.Drill.Failed()
-}
-
-func (s Snapshot) readable(b swarm.Backup) bool {
-	return b.Good() && (b.Offsite.Stored() || s.there(b.Node))
-}
-
 // besideVolume reports whether a backup's only copy would be lost together with its volume.
 func (s Snapshot) besideVolume(b swarm.Backup) bool {
-	return !b.Offsite.Stored() && slices.ContainsFunc(s.Volumes, func(v swarm.KeptVolume) bool {
-		return v.ID == b.Volume && v.Current() && v.Node == b.Node &&
+	return !b.Offsite.Stored() && slices.ContainsFunc(s.recordsOf(b.Volume), func(v swarm.KeptVolume) bool {
+		return v.Current() && v.Node == b.Node &&
 			(v.Slots.Overlaps(b.Slots) || b.Slots == "" && (v.Node == b.From || v.Node == s.currentVolume(v.ID).Node))
 	})
-}
-
-// backupLocation returns where a successful backup is stored, such as "w2 and target s3". It omits
-// a lost node if the target has a copy.
-func (s Snapshot) backupLocation(b swarm.Backup) string {
-	switch {
-	case !b.Good():
-		return ""
-	case !b.Offsite.Stored():
-		return s.listedHostname(b.Node)
-	case s.there(b.Node):
-		return s.Hostname(b.Node) + " and target " + b.Offsite.Target
-	}
-	return "target " + b.Offsite.Target
-}
-
-// hasBackupBeforeReset reports whether the backup's volume has an older successful backup, taken
-// before the volume was recreated empty.
-func (s Snapshot) hasBackupBeforeReset(b swarm.Backup) bool {
-	started := b.Identity(s.Volumes).Created
-	return slices.ContainsFunc(s.backupsOfSlots(b.Volume, b.Slots), func(old swarm.Backup) bool { return old.Good() && old.Began.Before(started) })
 }

@@ -120,7 +120,7 @@ func (s Snapshot) dataCause(c DataCheck) (cause string) {
 	case CheckBackup, CheckBackupSchedule:
 		return s.lostVolumeCause(s.currentVolume(c.Volume))
 	case CheckBackupLocation:
-		newest, _ := newestWhere(s.backupsOf(c.Volume), swarm.Backup.Good)
+		newest, _ := completed(s.copiesOf(c.Volume)).Newest()
 		return s.lostNodeCause(newest.Node)
 	case CheckStandby:
 		return s.lostNodeCause(s.currentVolume(c.Volume).Standby.Node)

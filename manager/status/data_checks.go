@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -139,7 +140,7 @@ func (p *protected) openRestore() (swarm.Restore, bool) {
 	if !ok || r.Phase != swarm.RestoreFailed {
 		return r, ok && !r.Phase.Ended()
 	}
-	accepted := slices.ContainsFunc(p.backups, func(b swarm.Backup) bool { return b.Good() && b.By != "" && b.Began.After(r.Since) })
+	accepted := slices.ContainsFunc(completed(p.list()), func(b copies.Copy) bool { return b.Backup.By != "" && b.Taken.After(r.Since) })
 	replaced := latest(p.volume.Created, p.volume.Failover.At).After(r.Since)
 	withdrawn := r.Staging.Failure != "" && r.Staging.Failure != swarm.RestoreInterrupted
 	return r, !accepted && !replaced && !withdrawn

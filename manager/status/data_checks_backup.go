@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -30,7 +31,18 @@ const (
 type series struct {
 	service string
 	policy  swarm.BackupPolicy
-	backups []swarm.Backup // oldest first
+	backups []swarm.Backup // every attempt, oldest first
+	copies  copies.List    // those that completed, newest first
+}
+
+// lastAttempt returns the most recent attempt that matches. It tells how the backup job is doing, not which data exists.
+func (of series) lastAttempt(matches func(swarm.Backup) bool) (swarm.Backup, bool) {
+	for _, b := range slices.Backward(of.backups) {
+		if matches(b) {
+			return b, true
+		}
+	}
+	return swarm.Backup{}, false
 }
 
 // checkPolicies applies a check to each backup policy of the volume and returns the first failure.
@@ -44,7 +56,12 @@ func (p *protected) checkPolicies(check func(series) DataCheck) (result DataChec
 				return !made(service) && slices.ContainsFunc(p.backedUpBy, made)
 			})
 		}
-		c := check(series{service.Name, *service.Backup, backups})
+		own := make(map[string]bool, len(backups))
+		for _, b := range backups {
+			own[b.ID] = true
+		}
+		kept := completed(p.list()).Where(func(c copies.Copy) bool { return own[c.ID] && c.Defect != copies.Temporary })
+		c := check(series{service.Name, *service.Backup, backups, kept})
 		if c.failing() {
 			c.Command = cmp.Or(c.Command, "gitswarm backup ls "+p.shown(p.id))
 			return c
@@ -75,9 +92,9 @@ func (p *protected) checkParts(check func(*protected, series) DataCheck) (result
 }
 
 // describeNewest returns the age of the newest usable backup, as a clause.
-func (p *protected) describeNewest(backups []swarm.Backup) string {
-	if b, ok := newestWhere(backups, p.usable); ok {
-		return "the newest backup is " + p.age(b.Began) + " old"
+func (p *protected) describeNewest(of series) string {
+	if b, ok := of.copies.Usable().Newest(); ok {
+		return "the newest backup is " + p.age(b.Taken) + " old"
 	}
 	return "there is no usable backup"
 }
@@ -96,7 +113,7 @@ func (p *protected) backupCommand(of series) string {
 // checkLastBackup fails from a failed backup until one succeeds. Canceled and interrupted backups
 // are not failures; if no other backup follows, checkSchedule reports it.
 func (p *protected) checkLastBackup(of series) DataCheck {
-	last, ok := newestWhere(of.backups, func(b swarm.Backup) bool {
+	last, ok := of.lastAttempt(func(b swarm.Backup) bool {
 		return !b.Ended.IsZero() && b.Failure != swarm.BackupCanceled && b.Failure != swarm.BackupInterrupted
 	})
 	switch {
@@ -107,23 +124,23 @@ func (p *protected) checkLastBackup(of series) DataCheck {
 	case last.Lost():
 		return DataCheck{
 			Event: swarm.NewsBackupFailed, Cause: last.Problem, Command: p.backupCommand(of),
-			Text: fmt.Sprintf("backup %s is %s (%s)", last.ID, last.Failure, p.describeNewest(of.backups)),
+			Text: fmt.Sprintf("backup %s is %s (%s)", last.ID, last.Failure, p.describeNewest(of)),
 		}
 	}
 	return DataCheck{
 		Event: swarm.NewsBackupFailed, Cause: last.Problem, Command: p.backupCommand(of),
-		Text: fmt.Sprintf("not backed up (failed %s ago; %s)", p.age(last.Ended), p.describeNewest(of.backups)),
+		Text: fmt.Sprintf("not backed up (failed %s ago; %s)", p.age(last.Ended), p.describeNewest(of)),
 	}
 }
 
 // checkSchedule fails if a scheduled backup has not completed in time. It needs no record of an
 // attempt, so it also detects backups that never start.
 func (p *protected) checkSchedule(of series) DataCheck {
-	good, exists := newestWhere(of.backups, func(b swarm.Backup) bool { return b.Good() && !p.imported(b) })
-	running, isRunning := newestWhere(of.backups, func(b swarm.Backup) bool { return b.Ended.IsZero() })
+	good, exists := of.lastAttempt(func(b swarm.Backup) bool { return b.Good() && !p.imported(b) })
+	running, isRunning := of.lastAttempt(func(b swarm.Backup) bool { return b.Ended.IsZero() })
 	stuck := DataCheck{
 		Event: swarm.NewsBackupOverdue, Command: "gitswarm volume backup " + p.shown(p.id) + " --cancel",
-		Text: fmt.Sprintf("backup is overdue: %s has been running for %s (%s)", running.ID, p.age(running.Began), p.describeNewest(of.backups)),
+		Text: fmt.Sprintf("backup is overdue: %s has been running for %s (%s)", running.ID, p.age(running.Began), p.describeNewest(of)),
 	}
 	if isRunning && exists && p.Now.Sub(running.Began) > max(slowBackup, 3*good.Ended.Sub(good.Began)) {
 		return stuck
@@ -153,12 +170,12 @@ func (p *protected) checkSchedule(of series) DataCheck {
 	if p.stack.IsStopped() && of.policy.Dumps() {
 		return DataCheck{
 			Event: swarm.NewsBackupOverdue, Command: "gitswarm start " + string(p.stack.Name),
-			Text: fmt.Sprintf("backup is overdue: dumps do not run while the stack is stopped (%s)", p.describeNewest(of.backups)),
+			Text: fmt.Sprintf("backup is overdue: dumps do not run while the stack is stopped (%s)", p.describeNewest(of)),
 		}
 	}
 	return DataCheck{
 		Event: swarm.NewsBackupOverdue, Command: p.backupCommand(of),
-		Text: fmt.Sprintf("backup is overdue (schedule %q; %s)", of.policy.Schedule, p.describeNewest(of.backups)),
+		Text: fmt.Sprintf("backup is overdue (schedule %q; %s)", of.policy.Schedule, p.describeNewest(of)),
 	}
 }
 
@@ -193,7 +210,7 @@ func (p *protected) checkUpload(of series) DataCheck {
 			Text: "backups are not uploaded: backup target " + name + " does not exist",
 		}
 	}
-	last, ok := newestWhere(of.backups, func(b swarm.Backup) bool {
+	last, ok := of.lastAttempt(func(b swarm.Backup) bool {
 		c := b.Offsite
 		return b.Good() && c.Target != "" && !p.imported(b) && (c.Stored() || c.Problem != "" || p.Now.Sub(b.Ended) > uploadGrace)
 	})
@@ -206,8 +223,8 @@ func (p *protected) checkUpload(of series) DataCheck {
 		return passed
 	}
 	newest := "there is no off-site copy"
-	if b, ok := newestWhere(of.backups, func(b swarm.Backup) bool { return b.Offsite.Stored() }); ok {
-		newest = "the newest off-site copy is " + p.age(b.Began) + " old"
+	if b, ok := of.copies.Where(isOffsite).Newest(); ok {
+		newest = "the newest off-site copy is " + p.age(b.Taken) + " old"
 	}
 	return DataCheck{
 		Event: swarm.NewsBackupFailed, Cause: last.Offsite.Problem, Command: listTargets,
@@ -221,18 +238,18 @@ func (s Snapshot) hasTarget(name string) bool {
 
 // checkLocation fails if the newest backup is only on a lost node, or only on the volume's node.
 func (p *protected) checkLocation(of series) DataCheck {
-	b, ok := newestWhere(of.backups, swarm.Backup.Good)
-	node := p.Hostname(b.Node)
+	newest, ok := of.copies.Newest()
+	b, node := newest.Backup, p.Hostname(newest.Node)
 	c := DataCheck{Event: swarm.NewsBackupAtRisk, Command: p.backupCommand(of)}
 	switch {
 	case !ok:
 		return DataCheck{}
-	case b.Offsite.Stored():
+	case isOffsite(newest):
 		return passed
 	case b.Node == "":
-		c.Text = fmt.Sprintf("the last backup is missing from target %s (%s)", b.Offsite.Target, p.describeNewest(of.backups))
+		c.Text = fmt.Sprintf("the last backup is missing from target %s (%s)", b.Offsite.Target, p.describeNewest(of))
 	case !p.there(b.Node):
-		c.Text = fmt.Sprintf("the last backup is only on %s (%s)", p.describeLost(b.Node), p.describeNewest(of.backups))
+		c.Text = fmt.Sprintf("the last backup is only on %s (%s)", p.describeLost(b.Node), p.describeNewest(of))
 		c.NotBefore = p.node(b.Node).Since.Add(relocationGrace)
 	case !p.besideVolume(b):
 		return passed

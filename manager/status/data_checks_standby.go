@@ -25,7 +25,7 @@ func (p *protected) checkStandby() DataCheck {
 	standby, service := v.Standby, p.standbyOf[0]
 	policy := cmp.Or(standby.Policy, *service.Standby)
 	c := DataCheck{Event: swarm.NewsStandbyStale, Cause: standby.Problem, Command: "gitswarm volume sync " + p.shown(p.id)}
-	if slices.ContainsFunc(p.Volumes, func(other swarm.KeptVolume) bool { return other.ID == v.ID && other.Node != v.Node && other.Current() }) {
+	if p.hasPeers(v) {
 		c.Command += " --node " + p.Hostname(v.Node)
 	}
 	if !standby.Usable() {

@@ -280,7 +280,7 @@ func TestVolumeOfARemovedReplicaIsNotTakenForTheData(t *testing.T) {
 func TestBackupThatFailedItsDrillIsOfferedBeforeAnEmptyVolume(t *testing.T) {
 	e := newEstate()
 	e.backup(time.Hour).Drill.Problem = "the query returned 0"
-	if option := e.restoreOption("shop/data"); !strings.HasSuffix(option.Command, "--backup "+e.Backups[0].ID) {
+	if option := e.recoveryOptions(e.Volumes[0])[0]; !strings.HasSuffix(option.Command, " "+e.Backups[0].ID) {
 		t.Errorf("option = %+v, want a restore of that backup", option)
 	}
 }

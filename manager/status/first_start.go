@@ -53,7 +53,11 @@ func (s Snapshot) startOverOption(r swarm.StackRecord, task swarm.Task) Option {
 	case mount.Kind == swarm.MountVolume:
 		for _, volume := range s.Volumes {
 			if volume.ID == swarm.NewVolumeID(task.ID.VolumeStack(task.Service), mount.Source) && volume.Node == task.Node && volume.Current() {
-				command := fmt.Sprintf("gitswarm stop %s --wait && %s && gitswarm start %[1]s", r.Name, s.releaseOption(volume).Command)
+				abandon := s.abandonCommand(volume)
+				if old, ok := leftByMove(s.copiesOf(volume.ID), volume); ok { // it would take the volume's place
+					abandon = fmt.Sprintf("gitswarm volume rm %s --node %s && %s", s.shown(volume.ID), s.nodeArgument(old.Node), abandon)
+				}
+				command := fmt.Sprintf("gitswarm stop %s --wait && %s && gitswarm start %[1]s", r.Name, abandon)
 				return Option{"release", fix + " with an EMPTY volume", command}
 			}
 		}

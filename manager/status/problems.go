@@ -93,6 +93,7 @@ func (s Snapshot) problems(stacks []Stack) []Problem {
 		s.imageUpdateProblems(),
 		s.volumeProblems(),
 		s.lostVolumeProblems(),
+		s.constraintProblems(),
 		s.dataProblems(),
 		s.recoveryProblems(),
 		s.cronProblems(),

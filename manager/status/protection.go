@@ -3,9 +3,10 @@ package status
 import (
 	"cmp"
 	"slices"
-	"sort"
+	"sync"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -13,7 +14,7 @@ import (
 // Protection says how much of a volume's data would survive the loss of its node.
 type Protection struct {
 	Volume  string `json:"volume"`
-	Newest  *Copy  `json:"newest,omitempty" doc:"newest usable copy of any kind; absent if there is none"`
+	Newest  *Copy  `json:"newest,omitempty" doc:"newest usable backup or standby copy; absent if there is none"`
 	Backup  *Copy  `json:"backup,omitempty" doc:"newest usable backup"`
 	Offsite *Copy  `json:"offsite,omitempty" doc:"newest usable backup on a backup target"`
 	Standby *Copy  `json:"standby,omitempty" doc:"the standby copy, if it is usable"`
@@ -29,8 +30,8 @@ type Protection struct {
 
 // Copy is a copy of a volume from which its services can start.
 type Copy struct {
-	Kind  string    `json:"kind" enum:"backup,standby"`
-	ID    string    `json:"id,omitempty" doc:"ID of the backup"`
+	Kind  string    `json:"kind" enum:"backup,standby,moved,aside,found"`
+	ID    string    `json:"id,omitempty" doc:"ID of the copy; absent for a standby copy"`
 	Taken time.Time `json:"taken" doc:"the copy has every write up to this time"`
 	Where string    `json:"where" doc:"node and backup target that hold it, for display"`
 
@@ -46,6 +47,8 @@ type protected struct {
 	backups []swarm.Backup   // oldest first
 	slots   swarm.SlotSet    // set if volume and backups are those of only these replicas
 
+	list func() copies.List // all copies of the volume; computed on first use
+
 	backedUpBy []swarm.Service // services whose backup policy names the volume
 	standbyOf  []swarm.Service // services that mount the volume and have a standby policy
 }
@@ -60,7 +63,9 @@ func (s Snapshot) protectedVolumes(r swarm.StackRecord) []*protected {
 	find := func(id swarm.VolumeID) *protected {
 		i, found := slices.BinarySearchFunc(all, id, func(p *protected, id swarm.VolumeID) int { return cmp.Compare(p.id, id) })
 		if !found {
-			all = slices.Insert(all, i, &protected{Snapshot: s, stack: r, id: id, volume: s.currentVolume(id), backups: s.backupsOf(id)})
+			p := &protected{Snapshot: s, stack: r, id: id, volume: s.currentVolume(id), backups: s.backupsOf(id)}
+			p.list = sync.OnceValue(func() copies.List { return p.copiesOf(id) })
+			all = slices.Insert(all, i, p)
 		}
 		return all[i]
 	}
@@ -102,9 +107,10 @@ func namedVolumes(stack swarm.StackName, service swarm.Service, writable bool) (
 // which belongs to the first replica. The volumes of a global service are equals, so for those it
 // prefers a node that is not down.
 func (s Snapshot) currentVolume(id swarm.VolumeID) (current swarm.KeptVolume) {
-	for i := range s.Volumes {
-		switch v := &s.Volumes[i]; {
-		case v.ID != id || !v.Current():
+	records := s.recordsOf(id)
+	for i := range records {
+		switch v := &records[i]; {
+		case !v.Current():
 		case current.ID == "":
 			current = *v
 		case s.isPerNode(id):
@@ -120,29 +126,14 @@ func (s Snapshot) currentVolume(id swarm.VolumeID) (current swarm.KeptVolume) {
 
 // isPerNode reports whether a global service of the volume's stack mounts it.
 func (s Snapshot) isPerNode(id swarm.VolumeID) bool {
-	r, _ := s.Record(s.owner(id))
-	content, _ := s.ContentOf(Target(r))
-	return content != nil && slices.ContainsFunc(content.Services, func(service swarm.Service) bool {
-		return service.Mode.PerNode() && slices.Contains(namedVolumes(r.Name, service, false), id)
-	})
-}
-
-// backupsOf returns the backups of a volume, oldest first.
-func (s Snapshot) backupsOf(id swarm.VolumeID) []swarm.Backup {
-	from := sort.Search(len(s.Backups), func(i int) bool { return s.Backups[i].Volume >= id })
-	to := sort.Search(len(s.Backups), func(i int) bool { return s.Backups[i].Volume > id })
-	return s.Backups[from:to]
-}
-
-// backupsOfSlots returns the backups of a volume that hold data of the slots, or all if there are no slots.
-func (s Snapshot) backupsOfSlots(id swarm.VolumeID, slots swarm.SlotSet) []swarm.Backup {
-	return volumeslots.Backups(s.backupsOf(id), s.Volumes, slots)
+	_, users := s.usersOf(id)
+	return slices.ContainsFunc(users, func(service swarm.Service) bool { return service.Mode.PerNode() })
 }
 
 // parts returns the volume once for each part that a service backs up separately, with that part's copy
 // and backups.
 func (p *protected) parts(service swarm.Service) []*protected {
-	records := slices.DeleteFunc(slices.Clone(p.Volumes), func(v swarm.KeptVolume) bool { return v.ID != p.id })
+	records := p.recordsOf(p.id)
 	if p.owner(p.id) != p.stack.Name || len(volumeslots.Recorded(records).List()) < 2 {
 		return []*protected{p}
 	}
@@ -158,15 +149,15 @@ func (p *protected) parts(service swarm.Service) []*protected {
 	return parts
 }
 
-// leastRecent returns the newest matching backup of the part whose backups are least recent, or nil if a
+// leastRecent returns the newest usable backup in a list of the part whose backups are least recent, or nil if a
 // part has none.
-func (p *protected) leastRecent(matches func(swarm.Backup) bool) (least *Copy) {
+func (p *protected) leastRecent(backups copies.List) (least *Copy) {
 	parts := []*protected{p}
 	if len(p.backedUpBy) > 0 {
 		parts = p.parts(p.backedUpBy[0])
 	}
 	for _, part := range parts {
-		newest := p.backupCopy(part.backups, matches)
+		newest := p.newest(backups.OfSlots(part.slots))
 		if newest == nil {
 			return nil
 		}
@@ -177,37 +168,32 @@ func (p *protected) leastRecent(matches func(swarm.Backup) bool) (least *Copy) {
 	return least
 }
 
-// newestWhere returns the newest backup that matches.
-func newestWhere(backups []swarm.Backup, matches func(swarm.Backup) bool) (swarm.Backup, bool) {
-	for _, b := range slices.Backward(backups) {
-		if matches(b) {
-			return b, true
-		}
-	}
-	return swarm.Backup{}, false
-}
-
 // ProtectionOf returns the protection of a stack's volumes, sorted by volume.
 func (s Snapshot) ProtectionOf(r swarm.StackRecord) []Protection {
 	var all []Protection
 	for _, p := range s.protectedVolumes(r) {
-		if view := p.view(); view.WantsBackup || view.WantsStandby || view.Restore != nil {
+		if view := p.view(); view.applies() {
 			all = append(all, view)
 		}
 	}
 	return all
 }
 
+func (p Protection) applies() bool { return p.WantsBackup || p.WantsStandby || p.Restore != nil }
+
 func (p *protected) view() Protection {
+	backups := completed(p.list())
 	view := Protection{
 		Volume: p.shown(p.id), WantsBackup: len(p.backedUpBy) > 0, WantsStandby: len(p.standbyOf) > 0,
-		Backup:  p.leastRecent(p.usable),
-		Offsite: p.leastRecent(func(b swarm.Backup) bool { return p.usable(b) && b.Offsite.Stored() }),
-		Standby: p.standbyCopy(p.volume),
+		Backup: p.leastRecent(backups), Offsite: p.leastRecent(backups.Where(isOffsite)),
+		Standby: p.newest(alternatives(p.list(), p.volume).OfKind(copies.Standby)),
 	}
-	view.Newest = newerCopy(view.Standby, view.Backup)
+	view.Newest = p.newest(p.list().Where(func(c copies.Copy) bool {
+		ownStandby := c.Kind == copies.Standby && c.Record.Node == p.volume.Node
+		return ownStandby || c.Kind == copies.Backup && view.Backup != nil && c.ID == view.Backup.ID
+	}))
 	view.Verified, view.DrillSkipped = optionalTime(p.lastRestored(p.id)), p.stack.Drills[p.id].Skipped
-	view.NeverRestored = view.Verified == nil && slices.ContainsFunc(p.backups, swarm.Backup.Good)
+	view.NeverRestored = view.Verified == nil && len(backups) > 0
 	if restore, ok := p.openRestore(); ok {
 		shown := RestoreOf(p.Snapshot, restore)
 		view.Restore = &shown
@@ -238,37 +224,18 @@ func (s Snapshot) lastRestored(id swarm.VolumeID) time.Time {
 	return last
 }
 
-// backupCopy returns the newest backup that matches, or nil.
-func (s Snapshot) backupCopy(backups []swarm.Backup, matches func(swarm.Backup) bool) *Copy {
-	b, ok := newestWhere(backups, matches)
-	if !ok {
-		return nil
-	}
-	return &Copy{Kind: "backup", ID: b.ID, Taken: b.Began, Where: s.backupLocation(b)}
-}
-
-// standbyCopy returns a volume's standby copy if it is usable and holds the volume's current data,
-// or nil.
-func (s Snapshot) standbyCopy(v swarm.KeptVolume) *Copy {
-	if !v.Standby.Usable() || !s.there(v.Standby.Node) || v.StandbyOutdated() {
-		return nil
-	}
-	return &Copy{Kind: "standby", Taken: v.Standby.Taken, Where: s.Hostname(v.Standby.Node), Complete: v.StandbyComplete()}
-}
-
 // protectionOfCopy is protectionOfVolume with the backups and the standby copy of one node's copy, if other
 // replicas have copies elsewhere.
 func (s Snapshot) protectionOfCopy(v swarm.KeptVolume) *Protection {
 	view := s.protectionOfVolume(v.ID, v.Asked)
-	if view == nil || v.Slots == "" || !slices.ContainsFunc(s.Volumes, func(other swarm.KeptVolume) bool {
-		return other.ID == v.ID && other.Node != v.Node && other.Current() && other.Slots != ""
+	if view == nil || v.Slots == "" || !slices.ContainsFunc(s.recordsOf(v.ID), func(other swarm.KeptVolume) bool {
+		return other.Node != v.Node && other.Current() && other.Slots != ""
 	}) {
 		return view
 	}
-	backups := s.backupsOfSlots(v.ID, v.Slots)
-	view.Backup, view.Standby = s.backupCopy(backups, s.usable), s.standbyCopy(v)
-	view.Offsite = s.backupCopy(backups, func(b swarm.Backup) bool { return s.usable(b) && b.Offsite.Stored() })
-	view.Newest = newerCopy(view.Standby, view.Backup)
+	own := alternatives(s.copiesOf(v.ID), v).OfKind(copies.Backup, copies.Standby)
+	view.Backup, view.Standby = s.newest(own.OfKind(copies.Backup)), s.newest(own.OfKind(copies.Standby))
+	view.Offsite, view.Newest = s.newest(own.Where(isOffsite)), s.newest(own)
 	return view
 }
 
@@ -279,8 +246,11 @@ func (s Snapshot) protectionOfVolume(id swarm.VolumeID, shared bool) *Protection
 		if !shared && s.Stacks[i].Name != s.owner(id) {
 			continue
 		}
-		for _, view := range s.ProtectionOf(s.Stacks[i]) {
-			if view.Volume == s.shown(id) {
+		for _, p := range s.protectedVolumes(s.Stacks[i]) {
+			if p.id != id {
+				continue
+			}
+			if view := p.view(); view.applies() {
 				return &view
 			}
 		}

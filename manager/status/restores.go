@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -37,15 +38,8 @@ type Restore struct {
 
 // RestoreOf returns the API view of a restore.
 func RestoreOf(s Snapshot, r swarm.Restore) Restore {
-	note, backups := "", s.backupsOfSlots(cmp.Or(r.Staging.Source, r.Volume), r.Slots)
-	if newest, _ := newestWhere(backups, swarm.Backup.Good); r.Backup != "" && newest.ID > r.Backup && s.hasBackupBeforeReset(newest) {
-		note = fmt.Sprintf("skipped the newer backup %s, which was taken after the volume started empty; to restore it, pass --backup %[1]s", newest.ID)
-	}
-	if lost, ok := newestWhere(backups, swarm.Backup.Lost); ok && note == "" && r.Backup != "" && lost.ID > r.Backup {
-		note = fmt.Sprintf("skipped the newer backup %s: %s", lost.ID, lost.Problem)
-	}
 	view := Restore{
-		Note: note, Undo: r.Staging.Undo, Replicas: string(r.Slots), Set: r.Staging.Set,
+		Note: s.skippedBackup(r), Undo: r.Staging.Undo, Replicas: string(r.Slots), Set: r.Staging.Set,
 		Volume: s.shown(r.Volume), ID: r.ID, Backup: r.Backup, Phase: r.Phase.String(), Since: r.Since,
 		Node: s.listedHostname(r.To), Problem: r.Problem, By: r.By,
 		Began: optionalTime(r.Staging.Began), Drill: r.Staging.Drill, Warning: r.Staging.Warning, Failure: string(r.Staging.Failure),
@@ -60,6 +54,22 @@ func RestoreOf(s Snapshot, r swarm.Restore) Restore {
 		view.Source = s.shown(r.Staging.Source)
 	}
 	return view
+}
+
+// skippedBackup explains why a restore does not read the newest backup, or returns "".
+func (s Snapshot) skippedBackup(r swarm.Restore) string {
+	if r.Backup == "" {
+		return ""
+	}
+	backups := s.copiesOf(cmp.Or(r.Staging.Source, r.Volume)).OfKind(copies.Backup).OfSlots(r.Slots)
+	newer := backups.Where(func(c copies.Copy) bool { return c.ID > r.Backup })
+	if newest, ok := completed(newer).Newest(); ok && followsReset(backups, newest) {
+		return fmt.Sprintf("skipped the newer backup %s, which was taken after the volume started empty; to restore it, pass --backup %[1]s", newest.ID)
+	}
+	if lost, ok := newer.Where(func(c copies.Copy) bool { return c.Defect == copies.Lost }).Newest(); ok {
+		return fmt.Sprintf("skipped the newer backup %s: %s", lost.ID, lost.Backup.Problem)
+	}
+	return ""
 }
 
 // restoredFrom names what a restore reads.

@@ -58,6 +58,8 @@ type Snapshot struct {
 	local  bool // `gitswarm up` created the cluster
 	steady bool // omit percentages and countdowns, so that a text changes only when the state does
 
+	cluster swarm.Cluster // tells this cluster's backups from those of its other copies
+
 	acceptsErrors bool   // the cluster's rollback_on_errors is off
 	httpNodes     string // the label of the nodes that serve routes, if not all do
 

@@ -1,11 +1,14 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/copies"
+	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -17,7 +20,7 @@ type Advice struct {
 
 // Option is one way out of a problem.
 type Option struct {
-	Kind    string `json:"kind" enum:"wait,failover,restore,adopt,release"`
+	Kind    string `json:"kind" enum:"wait,failover,restore,adopt,release,place"`
 	Text    string `json:"text" doc:"what it does and what it costs, or why it is not possible"`
 	Command string `json:"command,omitempty" doc:"absent if the option is not possible or needs no command"`
 }
@@ -27,7 +30,7 @@ func (s Snapshot) lostVolumeProblems() []Problem {
 	var found []Problem
 	var references *ownership.References // usually not needed
 	for _, v := range s.Volumes {
-		if !v.Current() || v.Node == "" || s.there(v.Node) || s.currentVolume(v.ID).Node != v.Node {
+		if !v.Current() || v.Node == "" || s.there(v.Node) || !s.isMissed(v) {
 			continue
 		}
 		if references == nil {
@@ -41,20 +44,58 @@ func (s Snapshot) lostVolumeProblems() []Problem {
 			Code: codeVolumeUnavailable, Subject: s.shown(v.ID), Text: "is on " + s.describeLost(v.Node),
 			Stack: users[0].Stack(), Since: s.node(v.Node).Since, Cause: s.lostNodeCause(v.Node),
 		}
+		if v.Slots != "" && s.hasPeers(v) {
+			problem.Text = "the data of " + volumeslots.Describe(v.Slots) + " " + problem.Text
+		}
 		if s.holdOn(v).Operation == ownership.Failover {
 			problem.Code = codeFailoverRunning
-			problem.Text += fmt.Sprintf("; failing over to the standby copy on %s, which is %s", s.Hostname(v.Standby.Node), s.standbyAge(v))
-			found = append(found, problem)
-			continue
+			if standby, ok := alternatives(s.copiesOf(v.ID), v).OfKind(copies.Standby).Newest(); ok {
+				problem.Text += "; failing over to " + s.describeCopy(standby)
+			}
+		} else {
+			problem.Advice = &Advice{append(s.waitOptions(v.Node), s.recoveryOptions(v)...)}
 		}
-		var wait []Option
-		if name := s.Hostname(v.Node); s.node(v.Node).ID != "" {
-			wait = []Option{{"wait", "Wait for " + name + " if it can come back: no data is lost", "gitswarm node inspect " + name}}
-		}
-		problem.Advice = &Advice{slices.Concat(wait, s.adoptOptions(v), s.copyOptions(v, s.releaseOption(v)))}
 		found = append(found, problem)
 	}
 	return found
+}
+
+// isMissed reports whether a replica waits for a lost copy. No replica waits for that of a scaled-away one,
+// or for one of the per-node copies of a global service.
+func (s Snapshot) isMissed(v swarm.KeptVolume) bool {
+	if s.currentVolume(v.ID).Node == v.Node {
+		return true
+	}
+	missing := v.Slots
+	for _, other := range s.recordsOf(v.ID) { // an older release may have left one slot with two copies
+		if other.Current() && s.there(other.Node) {
+			missing = missing.Without(other.Slots)
+		}
+	}
+	r, users := s.usersOf(v.ID)
+	return slices.ContainsFunc(users, func(service swarm.Service) bool {
+		return !service.Mode.PerNode() && volumeslots.Wanted(r, service, s.Tasks[r.Name]).Overlaps(missing)
+	})
+}
+
+// usersOf returns the stack that owns a volume, and its services that mount it.
+func (s Snapshot) usersOf(id swarm.VolumeID) (r swarm.StackRecord, users []swarm.Service) {
+	r, _ = s.Record(s.owner(id))
+	if content, _ := s.ContentOf(Target(r)); content != nil {
+		users = mounting(r.Name, content.Services, id)
+	}
+	return r, users
+}
+
+func mounting(stack swarm.StackName, services []swarm.Service, id swarm.VolumeID) []swarm.Service {
+	return slices.DeleteFunc(slices.Clone(services), func(service swarm.Service) bool {
+		return !slices.Contains(namedVolumes(stack, service, false), id)
+	})
+}
+
+// hasPeers reports whether other nodes have a live copy of the same volume, for other replicas.
+func (s Snapshot) hasPeers(v swarm.KeptVolume) bool {
+	return slices.ContainsFunc(s.recordsOf(v.ID), func(other swarm.KeptVolume) bool { return other.Node != v.Node && other.Current() })
 }
 
 func (s Snapshot) node(id swarm.NodeID) swarm.Node {
@@ -72,173 +113,196 @@ func (s Snapshot) describeLost(id swarm.NodeID) string {
 	return s.Hostname(id) + ", which is down"
 }
 
-// adoptOptions offers the files of a lost volume that are on a node which has rejoined the cluster.
-func (s Snapshot) adoptOptions(v swarm.KeptVolume) (options []Option) {
-	for _, other := range swarm.UnrecordedCopies(v.ID, s.Nodes, s.Volumes) {
-		disk, _ := s.volumeReport(other.Node).Find(v.ID)
-		// Since distinguishes generations that got the same number after a cluster restore.
-		if s.there(other.Node) && disk.MovedTo == "" && disk.Stamp.Satisfies(v.Stamp) && !disk.Stamp.Since.Before(v.Stamp.Since) {
-			name := s.Hostname(other.Node)
-			command := "gitswarm volume adopt " + s.shown(v.ID) + " --node " + name
-			options = append(options, Option{"adopt", "Use the volume's files that were found on " + name, command})
+// waitOptions offers to wait for a lost node, unless it has left the cluster.
+func (s Snapshot) waitOptions(node swarm.NodeID) []Option {
+	if s.node(node).ID == "" {
+		return nil
+	}
+	return []Option{{"wait", "Wait for " + s.Hostname(node) + " if it can come back: no data is lost", "gitswarm node inspect " + s.nodeArgument(node)}}
+}
+
+// nodeArgument names a node in a command. A host that has joined again shares its name with its former self.
+func (s Snapshot) nodeArgument(id swarm.NodeID) string {
+	name := s.Hostname(id)
+	if slices.ContainsFunc(s.Nodes, func(n swarm.Node) bool { return n.ID != id && n.Description.Hostname == name }) {
+		return string(id)
+	}
+	return name
+}
+
+// recoveryOptions returns the ways to replace a live copy that is lost or faulty: from another copy, or
+// finally with an empty volume.
+func (s Snapshot) recoveryOptions(v swarm.KeptVolume) []Option {
+	list := s.copiesOf(v.ID)
+	options := append(s.restoreOptions(list, v), s.abandonOption(list, v))
+	r, users := s.usersOf(v.ID)
+	at := slices.IndexFunc(users, func(service swarm.Service) bool { return s.isPinned(r, service) })
+	if at < 0 {
+		return options
+	}
+	for i, option := range options { // these commands would fail, or leave the service without a node
+		if option.Command != "" {
+			options[i] = Option{Kind: option.Kind, Text: option.Text + " (once a node can run " + users[at].Name + ")"}
 		}
+	}
+	return append(s.unpinOptions(users[at]), options...)
+}
+
+// restoreOptions offers the best copy of each kind, the newest data first. Copies with a defect follow, and
+// then the reasons why an expected kind is not on offer.
+func (s Snapshot) restoreOptions(list copies.List, v swarm.KeptVolume) (options []Option) {
+	others := alternatives(list, v)
+	offered := worthOffering(others)
+	for _, c := range offered {
+		options = append(options, Option{optionKind(c), s.restoreText(list, v, c), s.restoreCommand(list, v, c)})
+	}
+	if expected := v.Standby.Node != "" || v.Standby.Policy.Interval != 0; expected && len(offered.OfKind(copies.Standby)) == 0 {
+		text := "the first sync of the standby copy did not complete"
+		if v.Standby.Node != "" && !s.there(v.Standby.Node) {
+			text = "the standby copy is on " + s.describeLost(v.Standby.Node)
+		}
+		options = append(options, Option{Kind: "failover", Text: "Failover is not possible: " + text})
+	}
+	if len(offered.OfKind(copies.Backup)) == 0 {
+		text := "There is no backup to restore"
+		if b, ok := completed(others).Newest(); ok {
+			text = fmt.Sprintf("Backup %s cannot be restored (%s)", b.ID, s.backupNote(list, b))
+		}
+		options = append(options, Option{Kind: "restore", Text: text})
 	}
 	return options
 }
 
-// copyOptions returns the options that recover a volume from a copy, the newest data first. They
-// are followed by doubtful copies, by options that are not possible, and by the last resort.
-func (s Snapshot) copyOptions(v swarm.KeptVolume, lastResort Option) []Option {
-	var options []Option
-	taken := map[string]time.Time{} // by kind, of the copies that can be trusted
-	if v.Standby.Node != "" || v.Standby.Policy.Interval != 0 {
-		options = append(options, s.failoverOption(v))
-		if options[0].Command != "" && !v.StandbyOutdated() {
-			if taken["failover"] = v.Standby.Taken; v.StandbyComplete() {
-				taken["failover"] = s.Now
-			}
+// worthOffering returns the newest usable copy of each kind, and the newest backup from before the volume started
+// empty. A kind without a usable copy is represented by a doubtful one, because a failed restore changes nothing.
+func worthOffering(list copies.List) (offered copies.List) {
+	usable := list.Usable()
+	doubtful := list.Where(func(c copies.Copy) bool {
+		return c.Reachable && (c.Defect == copies.Outdated || c.Defect == copies.FailedDrill)
+	})
+	backup, _ := usable.OfKind(copies.Backup).Newest()
+	earlier, hasEarlier := beforeReset(usable, backup).Newest()
+	for _, c := range slices.Concat(usable, doubtful) {
+		if len(offered.OfKind(c.Kind)) == 0 || hasEarlier && c.ID == earlier.ID {
+			offered = append(offered, c)
 		}
 	}
-	options = append(options, s.restoreOption(v.ID))
-	if backup, ok := newestWhere(s.backupsOf(v.ID), s.usable); ok {
-		taken["restore"] = backup.Began
-	}
-	if old, ok := v.Former(s.Volumes); ok && s.there(old.Node) {
-		taken["release"] = old.Move.Ended
-	}
-	slices.SortStableFunc(options, func(a, b Option) int { return number(a.Command == "") - number(b.Command == "") })
-	options = append(options, lastResort)
-	slices.SortStableFunc(options, func(a, b Option) int { return taken[b.Kind].Compare(taken[a.Kind]) })
-	return options
+	return offered
 }
 
-// standbyAge describes how much a failover to a volume's standby copy can lose: "5m old".
-func (s Snapshot) standbyAge(v swarm.KeptVolume) string {
-	if v.StandbyComplete() {
-		return "complete, so no writes are lost"
-	}
-	return s.age(v.Standby.Taken) + " old"
+// optionKind returns the released name of the option that restores a copy.
+func optionKind(c copies.Copy) string {
+	return cmp.Or(map[copies.Kind]string{copies.Standby: "failover", copies.Found: "adopt"}[c.Kind], "restore")
 }
 
-func (s Snapshot) failoverOption(v swarm.KeptVolume) Option {
-	standby := v.Standby
+func (s Snapshot) restoreText(list copies.List, v swarm.KeptVolume, c copies.Copy) string {
+	text := "Restore " + s.describeCopy(c)
 	switch {
-	case !standby.Usable():
-		return Option{Kind: "failover", Text: "Failover is not possible: the first sync of the standby copy did not complete"}
-	case !s.there(standby.Node):
-		return Option{Kind: "failover", Text: "Failover is not possible: the standby copy is on " + s.describeLost(standby.Node)}
-	}
-	text := fmt.Sprintf("Fail over to the standby copy on %s, which is %s", s.Hostname(standby.Node), s.standbyAge(v))
-	if v.StandbyOutdated() {
-		text += " and predates the volume's last restore"
-	}
-	switch {
-	case standby.Waiting != "":
-		text += " (not automatic: " + strings.TrimSuffix(standby.Waiting, ".") + ")"
-	case standby.Policy.MaxDataLoss > 0 && v.Fault == "":
-		text += " (this happens automatically)"
-	}
-	return Option{"failover", text, "gitswarm volume failover " + s.shown(v.ID)}
-}
-
-// restoreOption offers the newest usable backup.
-func (s Snapshot) restoreOption(id swarm.VolumeID) Option {
-	backups := s.backupsOf(id)
-	b, ok := newestWhere(backups, s.usable)
-	if !ok {
-		if b, ok := newestWhere(backups, s.readable); ok { // a failed restore changes nothing
-			text := fmt.Sprintf("Try the backup on %s, which is %s old but failed its restore drill", s.backupLocation(b), s.age(b.Began))
-			return Option{"restore", text, "gitswarm volume restore " + s.shown(id) + " --backup " + b.ID}
-		}
-		text := "A restore is not possible: there is no backup"
-		if b, ok := newestWhere(backups, swarm.Backup.Good); ok {
-			text = fmt.Sprintf("A restore is not possible: backup %s is not usable (%s)", b.ID, s.backupNote(b))
-		}
-		return Option{Kind: "restore", Text: text}
-	}
-	command := "gitswarm volume restore " + s.shown(id)
-	// By default, the command takes a newer backup that failed its drill, and prefers the data from
-	// before the volume started empty.
-	if newest, _ := newestWhere(backups, s.readable); newest.ID != b.ID || s.hasBackupBeforeReset(b) {
-		command += " --backup " + b.ID
-	}
-	text := fmt.Sprintf("Restore the backup on %s, which is %s old", s.backupLocation(b), s.age(b.Began))
-	if s.hasBackupBeforeReset(b) {
+	case c.Kind == copies.Standby:
+		text = "Fail over to " + s.describeCopy(c)
+	case c.Kind == copies.Found:
+		text = "Use " + s.describeCopy(c)
+	case followsReset(list, c):
 		text += " and was taken after the volume started empty"
 	}
-	return Option{"restore", text, command}
+	switch {
+	case c.Defect == copies.FailedDrill:
+		text += ", although it failed its restore drill"
+	case c.Defect == copies.Outdated && c.Kind == copies.Found:
+		text += ", although they are older or other data"
+	case c.Defect == copies.Outdated:
+		text += ", although that predates the volume's last restore or replacement"
+	}
+	switch {
+	case c.Kind != copies.Standby:
+	case v.Standby.Waiting != "":
+		text += " (not automatic: " + strings.TrimSuffix(v.Standby.Waiting, ".") + ")"
+	case v.Standby.Policy.MaxDataLoss > 0 && v.Fault == "":
+		text += " (this happens automatically)"
+	}
+	return text
 }
 
-// FailoverWarnings names the volumes for which a restore would lose less than a failover to standby
+// describeCopy names a copy and says how much it can lose: "the standby copy on w3, which is 5m old".
+func (s Snapshot) describeCopy(c copies.Copy) string {
+	what, age := "the backup", s.age(c.Taken)+" old"
+	switch c.Kind {
+	case copies.Found:
+		return "the volume's files that were found on " + s.where(c)
+	case copies.Standby:
+		what = "the standby copy"
+	case copies.Moved:
+		what = "the copy that a move left"
+	case copies.Aside:
+		what = "the data that was set aside"
+	}
+	if c.Complete {
+		age = "complete, so no writes are lost"
+	}
+	return fmt.Sprintf("%s on %s, which is %s", what, s.where(c), age)
+}
+
+// restoreCommand returns the command that replaces v with a copy. It leaves the data of other replicas alone.
+func (s Snapshot) restoreCommand(list copies.List, v swarm.KeptVolume, c copies.Copy) string {
+	command := "gitswarm volume restore " + s.shown(c.Volume) + " " + c.ID
+	if len(list.Named(c.ID, "")) > 1 {
+		command += " --node " + s.nodeArgument(c.Node)
+	}
+	if v.Slots != "" && c.Slots.Without(v.Slots) != "" {
+		command += " --replica " + string(v.Slots.Without(v.Slots.Without(c.Slots)))
+	}
+	return command
+}
+
+// abandonOption offers to start empty. While a move has left a copy, the command would go back to that instead.
+func (s Snapshot) abandonOption(list copies.List, v swarm.KeptVolume) Option {
+	if old, ok := leftByMove(list, v); ok {
+		text := "Starting with an EMPTY volume is not possible while " + s.Hostname(old.Node) + " has the copy that a move left"
+		if !old.Reachable {
+			return Option{"release", text + "; start that node, or remove it for good", "gitswarm node inspect " + s.nodeArgument(old.Node)}
+		}
+		return Option{Kind: "release", Text: text}
+	}
+	_, users := s.usersOf(v.ID)
+	if s.hasPeers(v) && slices.ContainsFunc(users, func(service swarm.Service) bool { return service.Quorum != "" }) {
+		return Option{"release", "Start the member with an EMPTY volume, if it can get its data from the others", s.abandonCommand(v)}
+	}
+	return Option{"release", "As a last resort, start with an EMPTY volume", s.abandonCommand(v)}
+}
+
+func (s Snapshot) abandonCommand(v swarm.KeptVolume) string {
+	if s.hasPeers(v) {
+		return "gitswarm volume abandon " + s.shown(v.ID) + " --node " + s.nodeArgument(v.Node)
+	}
+	return "gitswarm volume abandon " + s.shown(v.ID)
+}
+
+// leftByMove returns the copy that v's last move left on the source node.
+func leftByMove(list copies.List, v swarm.KeptVolume) (copies.Copy, bool) {
+	return list.OfKind(copies.Moved).Where(func(c copies.Copy) bool { return c.Record.Move.To == v.Node }).Newest()
+}
+
+// FailoverWarnings names the volumes for which another copy would lose less than a failover to standby
 // copies that have every write up to taken.
 func (s Snapshot) FailoverWarnings(volumes []swarm.VolumeID, taken time.Time) (warnings []string) {
 	for _, id := range volumes {
-		if b, ok := newestWhere(s.backupsOf(id), s.usable); ok && b.Began.After(taken) {
-			warnings = append(warnings, fmt.Sprintf("a backup of volume %s is %s newer than the standby copy; to lose fewer writes, run `%s` instead",
-				s.shown(id), Ago(b.Began.Sub(taken)), s.restoreOption(id).Command))
+		list := s.copiesOf(id)
+		standby, _ := list.OfKind(copies.Standby).Newest()
+		best, ok := alternatives(list, standby.Record).Usable().Newest()
+		if ok && best.Kind != copies.Standby && best.Taken.After(taken) {
+			warnings = append(warnings, fmt.Sprintf("volume %s has data that is newer than the standby copy: %s. To lose fewer writes, run `%s` instead",
+				s.shown(id), s.describeCopy(best), s.restoreCommand(list, standby.Record, best)))
 		}
 	}
 	return warnings
 }
 
-func (s Snapshot) releaseOption(v swarm.KeptVolume) Option {
-	text := "As a last resort, start with an EMPTY volume (formerly volume release)"
-	if old, ok := v.Former(s.Volumes); ok && s.node(old.Node).ID != "" {
-		text = fmt.Sprintf("Go back to the copy that a move left on %s, which is %s old", s.Hostname(old.Node), s.age(old.Move.Ended))
-		if !s.there(old.Node) {
-			text += ", once that node is back"
-		}
+// RestoreHint says how to get data back after v was abandoned, or returns "" if no usable backup is known.
+func (s Snapshot) RestoreHint(v swarm.KeptVolume) string {
+	list := s.copiesOf(v.ID)
+	best, ok := alternatives(list, v).OfKind(copies.Backup).Usable().Newest()
+	if !ok {
+		return ""
 	}
-	command := "gitswarm volume abandon " + s.shown(v.ID)
-	if slices.ContainsFunc(s.Volumes, func(other swarm.KeptVolume) bool { return other.ID == v.ID && other.Node != v.Node && other.Current() }) {
-		command += " --node " + s.Hostname(v.Node)
-	}
-	return Option{"release", text, command}
-}
-
-// VolumesOn returns the names of the volumes whose current data is on a node.
-func (s Snapshot) VolumesOn(node swarm.NodeID) (names []swarm.VolumeID) {
-	for _, v := range s.Volumes {
-		if v.Node == node && v.Current() {
-			names = append(names, ownership.Names(s.VolumeNames).Of(v.ID))
-		}
-	}
-	return names
-}
-
-// RemovalWarnings lists the data that the cluster loses access to when a node is removed.
-func (s Snapshot) RemovalWarnings(node swarm.NodeID) []string {
-	var warnings []string
-	name, references := s.Hostname(node), s.references()
-	for _, v := range s.Volumes {
-		switch {
-		case !v.Current():
-		case v.Node == node && (v.Orphan.IsZero() || len(references.To(v.ID)) > 0):
-			warnings = append(warnings, fmt.Sprintf("volume %s was on %s; run `gitswarm status` for the ways to recover it", s.shown(v.ID), name))
-		case v.Node == node:
-			warnings = append(warnings, fmt.Sprintf("volume %s of a removed stack was on %s", s.shown(v.ID), name))
-		case v.Standby.Node == node:
-			warnings = append(warnings, fmt.Sprintf("the standby copy of volume %s was on %s; the volume cannot fail over until another node has one", s.shown(v.ID), name))
-		}
-	}
-	for _, c := range s.AsideCopies() {
-		if c.Node == string(node) {
-			warnings = append(warnings, fmt.Sprintf("copy %s of volume %s was set aside on %s; an undo can no longer bring it back", c.ID, c.Volume, name))
-		}
-	}
-	onlyThere := func(b swarm.Backup) bool { return b.Node == node && !b.Offsite.Stored() }
-	for rest := s.Backups; len(rest) > 0; {
-		id := rest[0].Volume
-		backups := s.backupsOf(id)
-		rest = rest[len(backups):]
-		if b, ok := newestWhere(backups, swarm.Backup.Good); !ok || !onlyThere(b) {
-			continue
-		}
-		text := fmt.Sprintf("the only backups of volume %s were on %s", s.shown(id), name)
-		if b, ok := newestWhere(backups, func(b swarm.Backup) bool { return s.usable(b) && !onlyThere(b) }); ok {
-			text = fmt.Sprintf("the newest backup of volume %s was only on %s, and the next one is %s old", s.shown(id), name, s.age(b.Began))
-		}
-		warnings = append(warnings, fmt.Sprintf("%s; run `gitswarm volume backup %s`", text, s.shown(id)))
-	}
-	return warnings
+	return fmt.Sprintf("to restore %s, run `%s`", s.describeCopy(best), s.restoreCommand(list, v, best))
 }

@@ -1,9 +1,6 @@
 package status
 
 import (
-	"fmt"
-	"slices"
-
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -30,39 +27,18 @@ func (s Snapshot) volumeProblems() []Problem {
 // volumeRemedy returns the recovery options for a faulty volume and a suggested command that
 // deletes no data.
 func (s Snapshot) volumeRemedy(volume swarm.KeptVolume) (text, command string, advice *Advice) {
-	name := s.shown(volume.ID)
-	disk, exists := s.volumeReport(volume.Node).Find(volume.ID)
-	lastResort := fmt.Sprintf("run `%s` to start with an EMPTY volume", s.releaseOption(volume).Command)
-	if exists {
-		lastResort = fmt.Sprintf("run `gitswarm volume adopt %s --node %s` to use these files as they are", name, s.Hostname(volume.Node))
-	}
-	last := s.releaseOption(volume)
-	if exists {
-		last = Option{"adopt", "As a last resort, use these files as they are", fmt.Sprintf("gitswarm volume adopt %s --node %s", name, s.Hostname(volume.Node))}
-	}
-	copies := s.copyOptions(volume, last)
-	possible := slices.IndexFunc(copies, func(o Option) bool { return o.Command != "" && o != last })
-	if to := s.node(disk.MovedTo); to.ID != "" && to.State != swarm.NodeReady {
-		newer := s.Hostname(to.ID)
-		wait := Option{"wait", "Start " + newer + ", which has the newer data", "gitswarm node inspect " + newer}
-		if possible < 0 {
-			return wait.Text + ". If it is permanently lost, " + lastResort, wait.Command, nil
-		}
-		return "The volume was moved to " + newer, wait.Command, &Advice{slices.Concat([]Option{wait}, copies)}
-	}
-	if others := swarm.UnrecordedCopies(volume.ID, s.Nodes, s.Volumes); len(others) > 0 {
-		other := s.Hostname(others[0].Node)
-		return fmt.Sprintf("Node %s has a volume with that name. To use it, run `gitswarm volume adopt %s --node %[1]s`", other, name), "gitswarm volume ls", nil
-	}
-	if possible < 0 {
-		return "Put its directory back (is a disk not mounted?). There is no usable backup; as a last resort, " + lastResort, "gitswarm volume inspect " + name, nil
-	}
+	disk, _ := s.volumeReport(volume.Node).Find(volume.ID)
 	wait := Option{Kind: "wait", Text: "Put its directory back (is a disk not mounted?): no data is lost"}
-	text = "Put its directory back or restore a backup"
-	if copies[possible].Kind == "failover" {
-		text = "Put its directory back or fail over"
+	text, command = "Put its directory back (is a disk not mounted?). There is no other usable copy", "gitswarm volume inspect "+s.shown(volume.ID)
+	list := s.copiesOf(volume.ID)
+	if best, ok := alternatives(list, volume).Usable().Newest(); ok {
+		text, command = "Put its directory back or restore "+best.Describe(), s.restoreCommand(list, volume, best)
 	}
-	return text, copies[possible].Command, &Advice{slices.Concat([]Option{wait}, copies)}
+	if to := s.node(disk.MovedTo); to.ID != "" && to.State != swarm.NodeReady {
+		wait = Option{"wait", "Start " + s.Hostname(to.ID) + ", which has the newer data", "gitswarm node inspect " + s.nodeArgument(to.ID)}
+		text, command = wait.Text, wait.Command
+	}
+	return text, command, &Advice{append([]Option{wait}, s.recoveryOptions(volume)...)}
 }
 
 func (s Snapshot) volumeReport(id swarm.NodeID) *swarm.VolumeReport {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/gitswarm/gitswarm/internal/control/outageplan"
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -33,16 +34,23 @@ func (c *comparison) addVolumes() {
 			d.Recovery, d.Summary = outageplan.Lost, "everything; no standby copy or backup survives"
 		case d.Copy.Kind == "standby":
 			d.Recovery = outageplan.ByStandby
-			d.Summary = fmt.Sprintf("%s; `gitswarm volume failover` uses the standby copy on %s", c.loss(d.Copy), d.Copy.Where)
+			d.Summary = fmt.Sprintf("%s; `gitswarm volume restore` uses the standby copy on %s", c.loss(d.Copy), d.Copy.Where)
 			if later.Standby.Waiting != "" {
 				d.Summary += " (not automatic: " + later.Standby.Waiting + ")"
 			}
 		default:
 			d.Recovery = outageplan.ByBackup
-			d.Summary = fmt.Sprintf("%s; `gitswarm volume restore` uses the backup on %s", c.loss(d.Copy), d.Copy.Where)
+			d.Summary = fmt.Sprintf("%s; `gitswarm volume restore` uses %s on %s", c.loss(d.Copy), describe(d.Copy), d.Copy.Where)
 		}
 		c.addData(d, record.Name, c.usersOf(record, v.ID))
 	}
+}
+
+func describe(c *status.Copy) string {
+	if c.Kind == string(copies.Backup) {
+		return "the backup"
+	}
+	return copies.Describe(c.ID)
 }
 
 // recordAfter returns the record of the same data after the outage: on the standby node if it has failed over.

@@ -1,0 +1,72 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/gitswarm/gitswarm/internal/copies"
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// VolumesOn returns the names of the volumes whose current data is on a node.
+func (s Snapshot) VolumesOn(node swarm.NodeID) (names []swarm.VolumeID) {
+	for _, v := range s.Volumes {
+		if v.Node == node && v.Current() {
+			names = append(names, ownership.Names(s.VolumeNames).Of(v.ID))
+		}
+	}
+	return names
+}
+
+// RemovalWarnings lists the data that the cluster loses access to when a node is removed.
+func (s Snapshot) RemovalWarnings(node swarm.NodeID) (warnings []string) {
+	references := s.references()
+	for _, id := range s.volumesWithDataOn(node) {
+		list := s.copiesOf(id)
+		for _, c := range list.Where(func(c copies.Copy) bool { return c.Node == node }) {
+			if text := s.removalWarning(list, c, references); text != "" && !slices.Contains(warnings, text) {
+				warnings = append(warnings, text)
+			}
+		}
+	}
+	return warnings
+}
+
+// removalWarning describes the loss of a copy, or returns "" if others make up for it.
+func (s Snapshot) removalWarning(list copies.List, c copies.Copy, references *ownership.References) string {
+	name, node := s.shown(c.Volume), s.Hostname(c.Node)
+	live := list.OfKind(copies.Live).OfSlots(c.Slots).Usable().Where(func(other copies.Copy) bool { return other.Node != c.Node })
+	switch {
+	case c.Kind == copies.Live && (c.Record.Orphan.IsZero() || len(references.To(c.Volume)) > 0):
+		return fmt.Sprintf("volume %s was on %s; run `gitswarm status` for the ways to recover it", name, node)
+	case c.Kind == copies.Live:
+		return fmt.Sprintf("volume %s of a removed stack was on %s", name, node)
+	case c.Kind == copies.Aside:
+		return fmt.Sprintf("copy %s of volume %s was set aside on %s, and can no longer be restored", c.ID, name, node)
+	case c.Kind == copies.Backup:
+		text := s.backupRemovalWarning(list, c)
+		if text != "" && len(live) > 0 {
+			text += "; run `gitswarm volume backup " + name + "`"
+		}
+		return text
+	case len(live) == 0:
+		return fmt.Sprintf("the %s copy of volume %s was on %s, and the volume has no usable live copy", c.Kind, name, node)
+	case c.Kind == copies.Standby:
+		return fmt.Sprintf("the standby copy of volume %s was on %s; the volume cannot fail over until another node has one", name, node)
+	}
+	return ""
+}
+
+// backupRemovalWarning returns "" unless a backup is the newest of its replicas, and is only on its node.
+func (s Snapshot) backupRemovalWarning(list copies.List, b copies.Copy) string {
+	backups := completed(list).OfSlots(b.Slots)
+	if newest, _ := backups.Newest(); newest.ID != b.ID || b.Defect == copies.Lost || isOffsite(b) {
+		return ""
+	}
+	name, node := s.shown(b.Volume), s.Hostname(b.Node)
+	if next, ok := backups.Usable().Where(func(c copies.Copy) bool { return c.Node != b.Node || isOffsite(c) }).Newest(); ok {
+		return fmt.Sprintf("the newest backup of volume %s was only on %s, and the next one is %s old", name, node, s.age(next.Taken))
+	}
+	return fmt.Sprintf("the only backups of volume %s were on %s", name, node)
+}
