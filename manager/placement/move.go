@@ -24,6 +24,7 @@ func (p *Placer) Unsuited(view *store.View, tasks []swarm.Task, volumes []swarm.
 		if !found {
 			continue
 		}
+		service.Constraints = constraintsForData(stackView, service, nodeIn(stackView.Nodes, to))
 		w := wantedBy(view, stackView, service, task)
 		moving := func(v swarm.KeptVolume) bool { return slices.Contains(volumes, v.ID) }
 		w.Node, w.Volumes, w.Dropped = to, slices.DeleteFunc(slices.Clone(w.Volumes), moving), slices.DeleteFunc(w.Dropped, moving)

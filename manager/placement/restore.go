@@ -15,7 +15,7 @@ import (
 // run afterwards. If r.To is set, it only checks that node. A drill prefers r.Node, but can run on
 // any node that suits the service.
 func (p *Placer) PlaceRestore(view *store.View, stackView reconciler.View, service swarm.Service, r swarm.Restore) (swarm.NodeID, error) {
-	wanted := scheduler.Wanted{Service: r.Service, Node: r.To, Platforms: service.Image.Platforms, Constraints: slices.Clone(service.Constraints)}
+	wanted := scheduler.Wanted{Service: r.Service, Node: r.To, Platforms: service.Image.Platforms, Constraints: restoreConstraints(stackView, service, r.To)}
 	for _, node := range view.Nodes() {
 		if node.Description.Level < swarm.RecoveryLevel {
 			wanted.Constraints = append(wanted.Constraints, "node.id!="+string(node.ID))
@@ -46,7 +46,7 @@ func withRestoredVolume(w *scheduler.Wanted, view *store.View, stackView reconci
 		return v.Dropped.IsZero() && len(current) > 0 // the switch sets aside a copy that a move left
 	})
 	for _, member := range linkedServices(stackView, service, shareVolume) {
-		w.Constraints = append(w.Constraints, member.Constraints...)
+		w.Constraints = append(w.Constraints, restoreConstraints(stackView, *member, r.To)...)
 		for _, id := range MountedVolumes(stackView.Record.Name, *member) {
 			kept, _ := VolumesNamed(view, id)
 			for _, v := range kept {

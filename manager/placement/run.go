@@ -27,6 +27,7 @@ func (p *Placer) AssignRun(view *store.View, stackView reconciler.View, service 
 	}
 	if task.ForRestore() {
 		wanted.Node = task.Node
+		wanted.Constraints = append(restoreConstraints(stackView, service, task.Node), excludeOlderNodes(view)...)
 	} else {
 		withRunData(&wanted, view, stackView, service)
 	}
