@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/manager/internal/leases"
 	"github.com/gitswarm/gitswarm/manager/internal/revive"
@@ -47,13 +48,7 @@ func (c *Controller) Plan(ctx context.Context, g Group) (plan Plan, err error) {
 	}
 	plan.Complete = c.complete(view, g) && !plan.Taken.Before(g.taken())
 	for _, v := range g.Volumes {
-		if v.StandbyOutdated() {
-			plan.Risks = append(plan.Risks, "the copy was taken before volume "+view.VolumeName(v.ID).Shown()+" was restored or replaced, so it has the earlier data")
-		}
-		if hasUnrecordedSuccessor(view, v) {
-			plan.Risks = append(plan.Risks, "volume "+view.VolumeName(v.ID).Shown()+" was moved or restored after the cluster backup, "+
-				"so its service may still be running on another node and accepting writes")
-		}
+		plan.Risks = append(plan.Risks, dataRisks(view, v)...)
 	}
 	for _, task := range c.unfenced(ctx, view, g) {
 		plan.Risks = append(plan.Risks, fmt.Sprintf("%s/%s holds no lease, so it may still be running on %s and accepting writes",
@@ -68,6 +63,30 @@ func (c *Controller) Plan(ctx context.Context, g Group) (plan Plan, err error) {
 	return plan, err
 }
 
+// standbyIn returns the standby copy of v from the list of its volume's copies.
+func standbyIn(list copies.List, v swarm.KeptVolume) (copies.Copy, bool) {
+	return list.OfKind(copies.Standby).Where(func(c copies.Copy) bool { return c.Record.Node == v.Node }).Newest()
+}
+
+// dataRisks returns the reasons why the standby copy of a volume may not be the right data to continue with.
+func dataRisks(view *store.View, v swarm.KeptVolume) (risks []string) {
+	name, list := view.VolumeName(v.ID).Shown(), copies.Of(v.ID, view.DataState(v.ID))
+	standby, _ := standbyIn(list, v)
+	if standby.Defect == copies.Outdated {
+		risks = append(risks, "the copy was taken before volume "+name+" was restored or replaced, so it has the earlier data")
+	}
+	if hasUnrecordedSuccessor(view, v) {
+		risks = append(risks, "volume "+name+" was moved or restored after the cluster backup, "+
+			"so its service may still be running on another node and accepting writes")
+	}
+	// The standby node's own files are the copy itself, which an abandoned failover has promoted.
+	elsewhere := func(c copies.Copy) bool { return c.Node != standby.Node }
+	if found, ok := list.NewerThan(standby).OfKind(copies.Found).Usable().Where(elsewhere).Newest(); ok {
+		risks = append(risks, hostname(view, found.Node)+" has the files of volume "+name+", which are newer than the copy")
+	}
+	return risks
+}
+
 // hasUnrecordedSuccessor reports whether the disks show a later generation of a volume than its
 // record, as they can after a cluster restore. No task record names that generation's writer.
 func hasUnrecordedSuccessor(view *store.View, v swarm.KeptVolume) bool {
@@ -79,17 +98,17 @@ func hasUnrecordedSuccessor(view *store.View, v swarm.KeptVolume) bool {
 // checkCopy returns an error if the group has no copy that could replace it now.
 func checkCopy(view *store.View, g Group) error {
 	to := g.standby().Node
+	node, known := view.Node(to)
+	if to != "" && !known {
+		return errors.New("the node with the standby copy has left the cluster")
+	}
 	for _, v := range g.Volumes {
-		if !v.Standby.Usable() || v.Standby.Node != to {
+		if standby, ok := standbyIn(copies.Of(v.ID, view.DataState(v.ID)), v); !ok || standby.Node != to {
 			return fmt.Errorf("volume %s has no complete standby copy", view.VolumeName(v.ID).Shown())
 		}
 	}
 	if restore, found := g.restoring(view); found {
 		return fmt.Errorf("volume %s is being restored", view.VolumeName(restore.Volume).Shown())
-	}
-	node, known := view.Node(to)
-	if !known {
-		return errors.New("the node with the standby copy has left the cluster")
 	}
 	if reason := cannotHold(view, g, node); reason != "" {
 		return errors.New("the standby copy is unavailable: " + reason)
@@ -311,14 +330,14 @@ func (c *Controller) promote(ctx context.Context, g Group, m *memory, lastWrite 
 // That can differ from the records, for example if the last sync was not recorded.
 func (c *Controller) verifyCopies(ctx context.Context, g Group) (taken time.Time, err error) {
 	to := g.standby().Node
-	copies, err := c.inspect(ctx, to, g.IDs())
+	disks, err := c.inspect(ctx, to, g.IDs())
 	if err != nil {
 		return taken, err
 	}
 	for i, v := range g.Volumes {
-		at := slices.IndexFunc(copies, func(found swarm.StandbyInfo) bool { return found.Volume == v.ID })
-		usable := at >= 0 && !copies[at].Taken.IsZero() && copies[at].Stamp.UID == v.Standby.Stamp.UID
-		if usable && copies[at].Promoted { // by an earlier attempt, whose files may have been removed since
+		at := slices.IndexFunc(disks, func(found swarm.StandbyInfo) bool { return found.Volume == v.ID })
+		usable := at >= 0 && !disks[at].Taken.IsZero() && disks[at].Stamp.UID == v.Standby.Stamp.UID
+		if usable && disks[at].Promoted { // by an earlier attempt, whose files may have been removed since
 			size, _, err := c.Agents.MeasureVolume(ctx, to, v.ID)
 			if err != nil {
 				return taken, err
@@ -328,8 +347,8 @@ func (c *Controller) verifyCopies(ctx context.Context, g Group) (taken time.Time
 		if !usable {
 			return taken, finalError{fmt.Errorf("%s no longer has the standby copy of volume %s", hostname(c.Store.View(), to), c.Store.View().VolumeName(v.ID).Shown())}
 		}
-		if i == 0 || copies[at].Taken.Before(taken) {
-			taken = copies[at].Taken
+		if i == 0 || disks[at].Taken.Before(taken) {
+			taken = disks[at].Taken
 		}
 	}
 	return taken, nil
