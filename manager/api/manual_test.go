@@ -41,7 +41,7 @@ func commandsByOperation() map[string][]string {
 		"list-backup-targets": {"backup target ls"}, "set-backup-target": {"backup target add", "backup target set"},
 		"remove-backup-target": {"backup target rm"}, "get-backup-key": {"backup target key"},
 		"sync-volume": {"volume sync"}, "fail-over-volume": {"volume failover"},
-		"list-aside": {"volume ls"}, "undo-volume": {"volume undo"}, "purge-aside": {"volume prune"},
+		"list-aside": {"volume ls"}, "list-volume-copies": {"volume inspect"}, "undo-volume": {"volume undo"}, "purge-aside": {"volume prune"},
 		"back-up-state": {"cluster backup --offsite"}, "restore-from-bucket": {"cluster restore"}, "list-bucket-states": {"cluster restore --list"}, "get-recovery": {"cluster restore --follow"},
 		"cancel-volume-backup": {"volume backup"}, "verify-volume-backup": {"backup verify"},
 		"release-volume": {"volume abandon"}, "adopt-volume": {"volume adopt"}, "remove-volume": {"volume rm"}, "create-volume": {"volume create"}, "move-volume": {"volume move"}, "stop-move": {"volume move --cancel"}, "create-network": {"network create"}, "remove-network": {"network rm"},

@@ -22,6 +22,7 @@ type volumeBody struct {
 
 func (s *Server) volumeRoutes(to router) {
 	add(to, reading("list-volumes", "/v1/volumes", "List named volumes and their nodes"), s.listVolumes)
+	add(to, reading("list-volume-copies", "/v1/volumes/copies", "List every copy of a volume's data, newest first"), s.listCopies)
 	add(to, acting("release-volume", "/v1/volumes/release", "Release a volume so that its replicas can start on another node"), s.releaseVolume)
 	add(to, acting("remove-volume", "/v1/volumes/remove", "Remove a volume that no stack uses"), s.removeVolume)
 	add(to, acting("create-volume", "/v1/volumes/create", "Create an external volume"), s.createVolume)
@@ -166,7 +167,7 @@ func (s *Server) releaseVolume(ctx context.Context, in *struct{ Body volumeBody 
 	}
 	view := s.View()
 	old, hasOldCopy := volume.Former(view.Volumes())
-	hint := s.undoHint(volume.ID, volume.Node)
+	hint, known := s.undoHint(volume.ID, volume.Node), s.snapshot(ctx).RestoreHint(volume)
 	if err := s.Volumes.ReleaseVolume(ctx, volume.ID, volume.Node, access.By(ctx)); err != nil {
 		return nil, err
 	}
@@ -177,6 +178,9 @@ func (s *Server) releaseVolume(ctx context.Context, in *struct{ Body volumeBody 
 	text := fmt.Sprintf("abandoned volume %s: its replicas may start on another node with an EMPTY volume", s.volumeName(volume.ID))
 	if s.isMember(volume.Node) {
 		text += fmt.Sprintf("; %s keeps the old data for one day", s.hostname(volume.Node)) + hint
+	}
+	if known != "" {
+		text += "\n" + known
 	}
 	return answer(Done{Text: text})
 }

@@ -11,31 +11,8 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/control"
-	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/status"
 )
-
-func inspectCommand(a *cli.App) *cobra.Command {
-	return a.ListFlags(&cobra.Command{
-		Use: "inspect STACK/VOLUME", Short: "Show detailed information about a volume", Args: cobra.ExactArgs(1),
-		Long: "Show a volume on each node that has it, including when it was created and which services mount it. The\n" +
-			"output is YAML, or JSON with -o json.",
-		Example: "  gitswarm volume inspect shop/data",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			volumes, err := selectVolumes(cmd.Context(), a, func(v status.Volume) bool { return v.HasName(args[0]) })
-			if err != nil {
-				return err
-			}
-			if len(volumes) == 0 {
-				return failure.NotFound(fmt.Sprintf("volume %q not found", args[0]), "run `gitswarm volume ls` to list volumes")
-			}
-			if a.Output == "" || a.Output == "wide" {
-				a.Output = "yaml"
-			}
-			return a.Encode(volumes, a.Output)
-		},
-	})
-}
 
 func pruneCommand(a *cli.App) *cobra.Command {
 	var yes, purge bool

@@ -17,10 +17,10 @@ func releaseCommand(a *cli.App) *cobra.Command {
 	cmd := actionCommand(a, "abandon", "release", "Let a service start on another node without its volume's data",
 		"A replica can run only on the node that holds its volume. If that node is lost, abandon the volume to\n"+
 			"let the replica start on another node with an EMPTY volume. This is the last resort, because\n"+
-			"`gitswarm volume failover` and `gitswarm volume restore` bring data back.\nOn a terminal, the command prompts for confirmation.\n\n"+
-			"If the original node is still in the cluster, it keeps the old data for one day, and\n"+
-			"`gitswarm volume undo` brings it back. If the volume was moved to the lost node and the copy from before the\n"+
-			"move still exists, the replica starts with that copy instead.")
+			"`gitswarm volume restore` brings back any other copy. On a terminal, the command lists the copies and\n"+
+			"prompts for confirmation.\n\n"+
+			"If the original node is still in the cluster, it sets the old data aside for one day. If the volume was moved\n"+
+			"to the lost node and the copy from before the move still exists, the replica starts with that copy instead.")
 	yes := cmd.Flags().BoolP("yes", "y", false, "do not prompt for confirmation")
 	release := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -36,23 +36,32 @@ func releaseCommand(a *cli.App) *cobra.Command {
 
 // confirmRelease says what a release gives up and which copies could be used instead, and prompts.
 func confirmRelease(ctx context.Context, a *cli.App, name, node string) error {
-	copies, err := selectVolumes(ctx, a, func(v status.Volume) bool { return v.HasName(name) && v.Dropped == nil && !v.Unrecorded })
-	at := slices.IndexFunc(copies, func(v status.Volume) bool { return !isMoved(v) && (node == "" || node == v.Node || node == v.Hostname) })
-	if err != nil || at < 0 {
-		return err // if there is no such volume, the release says so
+	records, err := selectVolumes(ctx, a, func(v status.Volume) bool { return v.HasName(name) && v.Dropped == nil && !v.Unrecorded })
+	if err != nil {
+		return err
 	}
-	volume, now := copies[at], time.Now()
-	outcome := "with an EMPTY volume"
-	old := slices.IndexFunc(copies, func(v status.Volume) bool { return isMoved(v) && v.Move.To == volume.Node })
-	if old >= 0 && nodeName(copies[old]) != copies[old].Node { // a node that was removed has no hostname
-		outcome = fmt.Sprintf("with the OLD data that a move left on %s %s", nodeName(copies[old]), cli.Ago(now, *copies[old].Move.Ended))
+	list, err := copiesOf(ctx, a, name)
+	if err != nil {
+		return err
+	}
+	at := slices.IndexFunc(records, func(v status.Volume) bool { return !isMoved(v) && (node == "" || node == v.Node || node == v.Hostname) })
+	if at < 0 && len(list) == 0 {
+		return nil // the release says that there is no such volume
+	}
+	outcome, question := "with an EMPTY volume", "Start without the data?"
+	if at >= 0 {
+		question = "Give up the data on " + nodeName(records[at]) + "?"
+		left := func(v status.Volume) bool { return isMoved(v) && v.Move.To == records[at].Node }
+		if old := slices.IndexFunc(records, left); old >= 0 {
+			outcome = fmt.Sprintf("with the OLD data that a move left on %s %s, not with an empty volume",
+				nodeName(records[old]), cli.Ago(time.Now(), *records[old].Move.Ended))
+		}
 	}
 	fmt.Fprintf(a.Stderr, "%s the services of %s will start %s\n", a.Paint.Yellow("warning:"), name, outcome)
-	if standby := volume.Standby; standby != nil && standby.Taken != nil {
-		fmt.Fprintf(a.Stderr, "  to use the standby copy from %s instead: gitswarm volume failover %s\n", cli.Ago(now, *standby.Taken), name)
+	if list = slices.DeleteFunc(list, func(c status.VolumeCopy) bool { return c.Kind == "live" }); len(list) > 0 {
+		fmt.Fprintf(a.Stderr, "To use one of these copies instead, run `gitswarm volume restore %s ID`:\n%s", name, copiesTable(a, list))
 	}
-	fmt.Fprintf(a.Stderr, "  to look for a backup instead: gitswarm backup ls %s\n", name)
-	if !a.Confirm("Give up the data on " + nodeName(volume) + "?") {
+	if !a.Confirm(question) {
 		return errors.New("nothing was abandoned")
 	}
 	return nil

@@ -80,7 +80,7 @@ func RequirementsFor(operation string) (Requirements, bool) {
 		return Requirements{Role: swarm.UserOperator, Bound: true}, true
 	case "prune-images", "remove-image":
 		return Requirements{Role: swarm.UserOperator}, true
-	case "list-volume-backups", "list-volume-restores", "list-aside", "list-backup-targets":
+	case "list-volume-backups", "list-volume-restores", "list-aside", "list-volume-copies", "list-backup-targets":
 		return Requirements{Role: swarm.UserViewer, Stale: true}, true
 	case "back-up-volume", "cancel-volume-backup", "remove-volume-backup", "download-volume-backup", "verify-volume-backup",
 		"restore-volume", "plan-volume-restore", "cancel-volume-restore", "sync-volume", "fail-over-volume", "undo-volume", "purge-aside":
