@@ -37,7 +37,7 @@ func (m *maintenance) evacuate(ctx context.Context, id string, others []status.N
 	if err := m.drain(ctx, node); err != nil {
 		return err
 	}
-	left, err := m.moveVolumes(ctx, node, others, false) // a drain leaves the volumes that no service uses
+	left, err := m.moveVolumes(ctx, node, byLikeness(others, node, replacing), false) // a drain leaves the volumes that no service uses
 	if err != nil {
 		return err
 	}
@@ -55,6 +55,30 @@ func (m *maintenance) evacuate(ctx context.Context, id string, others []status.N
 		return err
 	}
 	return m.moveBackups(ctx, node)
+}
+
+// byLikeness orders nodes by how many of a node's labels they share, and by whether they have its role. A volume
+// of a removed stack has no constraints to go by, but they held on this node, and will apply again after a revert.
+// If keepFirst is set, the first node stays in front.
+func byLikeness(others []status.Node, node status.Node, keepFirst bool) []status.Node {
+	likeness := func(other status.Node) (n int) {
+		for name, value := range node.Labels {
+			if other.Labels[name] == value {
+				n++
+			}
+		}
+		if other.Role == node.Role {
+			n++
+		}
+		return n
+	}
+	sorted := slices.Clone(others)
+	rest := sorted
+	if keepFirst {
+		rest = sorted[1:]
+	}
+	slices.SortStableFunc(rest, func(a, b status.Node) int { return likeness(b) - likeness(a) })
+	return sorted
 }
 
 // drain drains a node, reports what becomes of each volume, and waits for the tasks to leave.

@@ -22,7 +22,7 @@ type fakeAPI struct {
 	volumes []status.Volume
 	tasks   []status.Task
 	backups []status.Backup
-	aside   []status.AsideCopy // nil for an older daemon, which lacks the endpoint
+	copies  []status.VolumeCopy // nil for an older daemon, which lacks the endpoint
 
 	mu     sync.Mutex
 	writes []string
@@ -32,7 +32,7 @@ func (f *fakeAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	leader := status.Node{ID: "m1", Hostname: "m1", Role: "manager", State: "ready", Availability: "active", Leader: true}
-	if r.URL.Path == "/v1/volumes/aside" && f.aside == nil {
+	if r.URL.Path == "/v1/volumes/copies" && f.copies == nil {
 		http.NotFound(w, r)
 		return
 	}
@@ -44,7 +44,7 @@ func (f *fakeAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	_ = json.NewEncoder(w).Encode(map[string]any{
 		"/v1/machine": status.Place{Node: "m1"}, "/v1/nodes": []status.Node{leader, f.node}, "/v1/nodes/n2": f.node,
-		"/v1/volumes": f.volumes, "/v1/tasks": f.tasks, "/v1/volumes/backups": f.backups, "/v1/volumes/aside": f.aside,
+		"/v1/volumes": f.volumes, "/v1/tasks": f.tasks, "/v1/volumes/backups": f.backups, "/v1/volumes/copies": f.copies,
 	}[r.URL.Path])
 }
 
@@ -52,6 +52,9 @@ func TestRemoveDeletesANodeOnlyWhenThatIsSafeOrForced(t *testing.T) {
 	now := time.Now()
 	volume := func(move *status.VolumeMove) func(*fakeAPI) {
 		return func(f *fakeAPI) { f.volumes = []status.Volume{{ID: "shop/data", Node: "n2", Move: move}} }
+	}
+	needed := func(f *fakeAPI) {
+		f.copies = []status.VolumeCopy{{Volume: "shop/data", ID: "standby", Kind: "standby", Needed: true}}
 	}
 	for _, c := range []struct {
 		name, flags    string
@@ -84,11 +87,13 @@ func TestRemoveDeletesANodeOnlyWhenThatIsSafeOrForced(t *testing.T) {
 		}, "availability availability", "ending the drain"},
 		{"backup", "--yes", func(f *fakeAPI) { f.backups = []status.Backup{{Node: "n2"}} }, "availability labels labels", "still has 1 backup"},
 		{"backup, forced", "--force --yes", func(f *fakeAPI) {
-			f.backups = []status.Backup{{Node: "n2"}}
-		}, "role delete:force=true", "loses those backups"},
+			f.copies = []status.VolumeCopy{{Volume: "shop/data", Kind: "backup"}, {Volume: "shop/files", Kind: "backup", Target: "s3"}}
+		}, "role delete:force=true", "shop/data: the backups that are only there\nwarning"},
 		{"data set aside", "--yes", func(f *fakeAPI) {
-			f.aside = []status.AsideCopy{{Volume: "blog/data", Node: "m1"}, {Volume: "shop/data", ID: "7", Node: "n2", Reason: "replaced"}}
-		}, "availability role delete:force=true", "set aside on n2 for `gitswarm volume undo`:\n  shop/data 7 (replaced)\n"},
+			f.copies = []status.VolumeCopy{{Volume: "blog/data", Kind: "standby"}, {Volume: "shop/data", ID: "7", Kind: "aside"}}
+		}, "availability role delete:force=true", "loses these copies on n2:\n  shop/data 7 (aside)\n"},
+		{"last copy of a lost volume", "--yes", needed, "", "Restore them first:\n  gitswarm volume restore shop/data standby"},
+		{"last copy of a lost volume, forced", "--force --yes", needed, "role delete:force=true", "the newest usable data"},
 		{"dead", "--yes", func(f *fakeAPI) { volume(nil)(f); f.node.State = "down" }, "role delete:force=false", "loses these volumes"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -107,5 +112,15 @@ func TestRemoveDeletesANodeOnlyWhenThatIsSafeOrForced(t *testing.T) {
 				t.Errorf("got writes %q, want %q and %q in:\n%s", got, c.writes, c.output, &output)
 			}
 		})
+	}
+}
+
+func TestUnusedVolumeGoesToTheMostSimilarNode(t *testing.T) {
+	ssd := map[string]string{"disk": "ssd"}
+	others := []status.Node{{ID: "m1", Role: "manager"}, {ID: "w2", Role: "worker"}, {ID: "w3", Role: "worker", Labels: ssd}}
+	for replacing, want := range map[bool]string{false: "w3", true: "m1"} {
+		if got := byLikeness(others, status.Node{Role: "worker", Labels: ssd}, replacing); got[0].ID != want {
+			t.Errorf("replacing: %t: got %s first, want %s", replacing, got[0].ID, want)
+		}
 	}
 }

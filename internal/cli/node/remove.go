@@ -26,8 +26,8 @@ func nodeRemoveCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "rm NODE…", Short: "Drain nodes and permanently remove them from the cluster", Args: cobra.MinimumNArgs(1),
 		Long: "Move a node's tasks, volumes and backups elsewhere, demote it if it is a manager, and remove it. The cluster\n" +
-			"then stops accepting its certificate. If a replica or a volume cannot move, the node is not removed. If the\n" +
-			"command is interrupted, run it again.\n\n" +
+			"then stops accepting its certificate. If a replica or a volume cannot move, or if the node has the best copy\n" +
+			"of a volume that is unavailable, it is not removed. If the command is interrupted, run it again.\n\n" +
 			"The command asks before it drains or demotes a node. Without a terminal, it does so only with --yes. To\n" +
 			"remove the manager that you are connected to, it logs in to another manager over SSH.\n\n" +
 			"If the node is down, or with --force, nothing is moved. Its volumes stay on its disk, but the cluster loses\n" +
@@ -124,39 +124,61 @@ func (m *maintenance) confirmRemoval(ctx context.Context, node status.Node, ques
 		m.warn("these volumes move off "+node.Hostname, names)
 	}
 	m.warn("these replicas have data in bind mounts or anonymous volumes, which does not move", node.LeftBehind)
-	if m.force || isDown(node) {
-		backups, err := m.backupsOn(ctx, node)
-		if err != nil {
-			return err
-		}
-		names = nil
-		for _, b := range backups {
-			names = append(names, b.Volume)
-		}
-		m.warn("the cluster loses those backups of these volumes that are stored only on "+node.Hostname, slices.Compact(names))
-	}
-	aside, err := m.asideOn(ctx, node)
+	list, err := m.copiesOn(ctx, node)
 	if err != nil {
 		return err
 	}
-	m.warn("the cluster loses the data that is set aside on "+node.Hostname+" for `gitswarm volume undo`", aside)
+	if err := m.checkNeeded(node, list); err != nil {
+		return err
+	}
+	m.warn("the cluster loses these copies on "+node.Hostname, lostCopies(list, m.force || isDown(node)))
 	fmt.Fprintf(m.App.Stderr, "%s the cluster loses the logs that are stored on %s\n", m.App.Paint.Yellow("warning:"), node.Hostname)
 	return m.confirm(question)
 }
 
-// asideOn names the data that is set aside on a node. An older daemon has none.
-func (m *maintenance) asideOn(ctx context.Context, node status.Node) (names []string, err error) {
-	var copies []status.AsideCopy
-	err = m.Client.Get(ctx, "/v1/volumes/aside", nil, &copies)
+// copiesOn returns the copies of volumes that a node has. An older daemon lists none.
+func (m *maintenance) copiesOn(ctx context.Context, node status.Node) (list []status.VolumeCopy, err error) {
+	err = m.Client.Get(ctx, "/v1/volumes/copies", url.Values{"node": {node.ID}}, &list)
 	if failed, ok := errors.AsType[*failure.Failure](err); ok && failed.Status == http.StatusNotFound {
 		return nil, nil
 	}
-	for _, c := range copies {
-		if c.Node == node.ID {
-			names = append(names, fmt.Sprintf("%s %s (%s)", c.Volume, c.ID, c.Reason))
+	return list, err
+}
+
+// checkNeeded refuses to remove a node that has the best copy of a lost volume. A backup moves to another node
+// first, but the other copies cannot.
+func (m *maintenance) checkNeeded(node status.Node, list []status.VolumeCopy) error {
+	var commands []string
+	for _, c := range list {
+		if c.Needed && c.Kind != "backup" && !m.force {
+			commands = append(commands, fmt.Sprintf("gitswarm volume restore %s %s", c.Volume, c.ID))
 		}
 	}
-	return names, err
+	if len(commands) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%s was not removed, because it has the newest usable data of volumes that are unavailable. Restore them first:%s\n"+
+		"To give that data up, run `gitswarm node rm --force --yes %[1]s`", node.Hostname, indented(commands))
+}
+
+// lostCopies names the copies other than live ones that are lost with a node. Unless the removal is abrupt,
+// backups move and standby copies are made again.
+func lostCopies(list []status.VolumeCopy, abrupt bool) (names []string) {
+	for _, c := range list {
+		name := fmt.Sprintf("%s %s (%s)", c.Volume, c.ID, c.Kind)
+		switch {
+		case c.Kind == "live", c.Target != "", !abrupt && (c.Kind == "backup" || c.Kind == "standby"):
+			continue
+		case c.Needed:
+			name += ", the newest usable data of a volume that is unavailable"
+		case c.Kind == "backup":
+			name = c.Volume + ": the backups that are only there"
+		}
+		if !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // retire takes a node out of the cluster. The node is as the user confirmed it: if it was up then, its
