@@ -8,7 +8,16 @@ import (
 	"net"
 	"net/http"
 	"time"
+
+	"github.com/gitswarm/gitswarm/internal/testhook"
 )
+
+type dialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
+
+// simulatedDial is nil except in a simulated cluster.
+var simulatedDial dialFunc
+
+func init() { testhook.SetBucketDialer = func(dial dialFunc) { simulatedDial = dial } }
 
 // newTransport returns an HTTP transport whose connections fail when they stall. Requests have no
 // overall timeout, because a part can take arbitrarily long on a slow link.
@@ -23,11 +32,14 @@ func newTransport(authority []byte, stall time.Duration) (*http.Transport, error
 			return nil, errors.New("the CA file contains no PEM certificate")
 		}
 	}
-	dialer := net.Dialer{Timeout: stall / 3}
+	dial := (&net.Dialer{Timeout: stall / 3}).DialContext
+	if simulatedDial != nil {
+		dial = simulatedDial
+	}
 	return &http.Transport{
 		Proxy: http.ProxyFromEnvironment,
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
-			conn, err := dialer.DialContext(ctx, network, address)
+			conn, err := dial(ctx, network, address)
 			if err != nil {
 				return nil, err
 			}

@@ -10,6 +10,9 @@ var (
 	// SetRegistryTransport replaces the network for registries without a CA of their own.
 	SetRegistryTransport any // func(*registry.Config, http.RoundTripper)
 
+	// SetBucketDialer replaces the network for all backup targets of the process.
+	SetBucketDialer any // func(dial func(ctx context.Context, network, address string) (net.Conn, error))
+
 	// PollLocal polls one local repository for every source. Sockets and inotify block virtual time.
 	PollLocal any // func(s *gitsync.Syncer, dir string)
 
