@@ -1,10 +1,8 @@
 package operations
 
 import (
-	"archive/tar"
 	"bytes"
 	"context"
-	"errors"
 	"io"
 	"log"
 	"net"
@@ -12,13 +10,13 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"sync"
 
 	"filippo.io/age"
-	"github.com/klauspost/compress/zstd"
 
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
 	"github.com/gitswarm/gitswarm/internal/testutil/seaweed"
@@ -31,31 +29,42 @@ const (
 	keepStateBackups  = 10
 )
 
-// bucket is one sequence's prefix on a real S3 server. The hosts reach it through a reverse proxy,
-// which records who writes: a listing cannot tell one cluster's changes from another's.
+// objectStore is an S3 server, as the test reads it.
+type objectStore interface {
+	Keys(ctx context.Context, bucket, prefix string) ([]string, error)
+	Get(ctx context.Context, bucket, key string) ([]byte, error)
+	Env() []string
+}
+
+// bucket is a prefix on an S3 server that belongs to one sequence.
 type bucket struct {
-	server           *seaweed.Server
+	server           objectStore
 	prefix, endpoint string
 	key              *age.X25519Identity
-	proxy            *http.Server
+	archives         map[string][]string // the rows of those that were read, by key
 
 	mu     sync.Mutex
 	writes map[string][]string // requests, by the client's IP address
 }
 
-func newBucket(server *seaweed.Server, hosts *lab.Cluster, name string) *bucket {
-	b := &bucket{server: server, prefix: name + "/", writes: map[string][]string{}}
+func newBucket(server objectStore, endpoint, name string) *bucket {
+	key, err := age.GenerateX25519Identity()
+	must(err)
+	return &bucket{server: server, prefix: name + "/", endpoint: endpoint, key: key, archives: map[string][]string{}, writes: map[string][]string{}}
+}
+
+// newBucket lets the hosts reach the server through a reverse proxy, which records who writes: a listing
+// cannot tell one cluster's changes from another's.
+func (c *realCluster) newBucket(name string) *bucket {
 	var listener net.Listener
-	must(hosts.Within(func() (err error) {
+	must(c.Within(func() (err error) {
 		listener, err = net.Listen("tcp", net.JoinHostPort(lab.Outside, "0"))
 		return err
 	}))
-	upstream, err := url.Parse(server.Endpoint)
+	upstream, err := url.Parse(c.s3().Endpoint)
 	must(err)
-	b.key, err = age.GenerateX25519Identity()
-	must(err)
-	b.endpoint = "http://" + listener.Addr().String()
-	b.proxy = &http.Server{Handler: &httputil.ReverseProxy{
+	b := newBucket(c.s3(), "http://"+listener.Addr().String(), name)
+	proxy := &http.Server{Handler: &httputil.ReverseProxy{
 		ErrorLog: log.New(io.Discard, "", 0), // hosts lose power in the middle of requests
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(upstream)
@@ -63,8 +72,36 @@ func newBucket(server *seaweed.Server, hosts *lab.Cluster, name string) *bucket 
 			b.record(r.In)
 		},
 	}}
-	go b.proxy.Serve(listener)
+	c.proxies = append(c.proxies, proxy)
+	go proxy.Serve(listener)
 	return b
+}
+
+// bucketFlags returns the location and the secrets of a target's bucket, which it creates on first use.
+func (w *world) bucketFlags(target string) []string {
+	if w.buckets[target] == nil {
+		w.buckets[target] = w.cluster.newBucket(filepath.Base(w.dir) + "-" + target)
+	}
+	b, credentials, key := w.buckets[target], filepath.Join(w.dir, "credentials"), filepath.Join(w.dir, target+".key")
+	writeFile(credentials, strings.Join(b.server.Env(), "\n"))
+	writeFile(key, b.key.String()+"\n")
+	return []string{b.url(), "--endpoint", b.endpoint, "--credentials-file", credentials, "--key-file", key}
+}
+
+// noteTarget records which buckets the cluster has, and which one gets new backups.
+func (w *world) noteTarget(c *command) {
+	switch name := c.target(); {
+	case c.exit != 0:
+	case c.is("backup target rm"):
+		if delete(w.targets, name); w.defaultTarget == name {
+			w.defaultTarget = ""
+		}
+	default:
+		if c.has("--default") || len(w.targets) == 0 {
+			w.defaultTarget = name
+		}
+		w.targets[name] = true
+	}
 }
 
 func (b *bucket) record(r *http.Request) {
@@ -127,39 +164,40 @@ func (b *bucket) newestState() (id string) {
 	return id
 }
 
-// newestRows returns the rows in each volume's newest backup. It reads them as standard tools do.
-func (b *bucket) newestRows() map[string][]string {
-	newest, rows := map[string]string{}, map[string][]string{}
+// copies returns the complete volume backups, those of each volume oldest first. It reads them as standard tools do.
+func (b *bucket) copies(target string) (found []storedCopy) {
 	for _, s := range b.backups() {
 		if volume, ok := strings.CutPrefix(s.dir(), "volumes/"); ok && s.isComplete() {
-			newest[swarm.VolumeID(volume).Shown()] = strings.TrimSuffix(string(s), ".json.age") + ".tar.zst.age"
+			if rows, exists := b.readArchive(strings.TrimSuffix(string(s), ".json.age") + ".tar.zst.age"); exists {
+				found = append(found, storedCopy{swarm.VolumeID(volume).Shown(), dataCopy{kind: backup, id: s.id(), place: target, rows: rows}})
+			}
 		}
 	}
-	for volume, key := range newest {
-		rows[volume] = b.readArchive(key)
+	return found
+}
+
+// newestRows returns the rows in each volume's newest backup.
+func (b *bucket) newestRows() map[string][]string {
+	rows := map[string][]string{}
+	for _, c := range b.copies("") {
+		rows[c.volume] = c.rows
 	}
 	return rows
 }
 
-func (b *bucket) readArchive(key string) (rows []string) {
+func (b *bucket) readArchive(key string) (rows []string, exists bool) {
+	if rows, exists = b.archives[key]; exists {
+		return rows, true
+	}
 	object, err := b.server.Get(context.Background(), seaweed.Bucket, b.prefix+key)
-	must(err)
+	if err != nil {
+		return nil, false // retention has just deleted it
+	}
 	compressed, err := age.Decrypt(bytes.NewReader(object), b.key)
 	must(err)
-	plain, err := zstd.NewReader(compressed)
+	b.archives[key], err = rowsInArchive(compressed)
 	must(err)
-	defer plain.Close()
-	for archive := tar.NewReader(plain); ; {
-		header, err := archive.Next()
-		if errors.Is(err, io.EOF) {
-			slices.Sort(rows)
-			return rows
-		}
-		must(err)
-		if name := path.Base(header.Name); isRow(name) {
-			rows = append(rows, name)
-		}
-	}
+	return b.archives[key], true
 }
 
 // checkBucket verifies that only production writes to the bucket, and that each backup that is gone
@@ -186,15 +224,4 @@ func (w *world) checkBucket() {
 			w.fail("retention", "%s was deleted, and the only newer backups are %q", gone, newer)
 		}
 	}
-}
-
-// checkUploaded verifies that a volume's newest backup in the bucket has all rows that were written to it.
-// The command may instead say that it has not been uploaded, as it does if the server is slow.
-func (w *world) checkUploaded(c *command) string {
-	if w.sites == nil || strings.Contains(c.text(), "is not on target") {
-		return ""
-	}
-	volume := w.data.onDisk(c.target())
-	rows, exists := w.sites.bucket.newestRows()[volume]
-	return unless(exists && containsAll(rows, w.data.contents[volume]), "the bucket has %v of the rows %v", rows, w.data.contents[volume])
 }

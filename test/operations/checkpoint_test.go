@@ -139,9 +139,10 @@ func (w *world) rewind(cp *checkpoint) {
 	clear(w.proven)
 	clear(w.data.ledgers)
 	clear(w.data.contents)
-	clear(w.data.aside)
-	clear(w.data.seen)
-	clear(w.data.restored)
+	clear(w.data.expected)
+	for _, h := range w.data.histories {
+		h.node, h.released = "", true
+	}
 	w.data.shown = maps.Clone(cp.shown)
 }
 

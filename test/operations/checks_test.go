@@ -26,7 +26,7 @@ func (w *world) check(c *command) {
 	w.checkOutcomes()
 	w.checkPreviews()
 	w.overlap, w.hurried, w.reviewed = nil, nil, w.pendingPlan()
-	w.checkData()
+	w.checkData(c)
 	if w.sites != nil {
 		w.checkBucket()
 	}
@@ -299,11 +299,11 @@ func (w *world) checkStillRunning() {
 	}
 }
 
-// canPlace reports whether all nodes accept containers.
+// canPlace reports whether all nodes accept containers, and all data is on them.
 func (w *world) canPlace() bool {
 	var nodes []api.Node
 	w.get("/v1/nodes", &nodes)
-	return !slices.ContainsFunc(nodes, func(n api.Node) bool { return n.Availability != "active" && slices.Contains(w.nodes, n.Hostname) })
+	return !w.lacksNode() && !slices.ContainsFunc(nodes, func(n api.Node) bool { return n.Availability != "active" && slices.Contains(w.nodes, n.Hostname) })
 }
 
 // eventually observes the cluster until a condition holds, for longer than any backoff.

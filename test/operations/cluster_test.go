@@ -38,12 +38,15 @@ type cluster interface {
 	push(image, tag, version string)
 	// hostDirs returns the directories that the nodes see as hostDir.
 	hostDirs() []string
-	// volumeDirs returns the volumes on a node's disk whose stacks match a pattern.
-	volumeDirs(node, stacks string) []string
+	// dataDir returns the directory in which a node keeps its volumes and backups.
+	dataDir(node string) string
+	// newBucket returns an empty location that the nodes can reach.
+	newBucket(name string) *bucket
 	// restartDaemon stops a node's daemon cleanly, and starts it again after a pause.
 	restartDaemon(node string, pause time.Duration)
-	// powerOff stops a machine that has left the cluster.
+	// powerOff ends all processes of a worker at once, and powerOn boots it from the same disk.
 	powerOff(node string)
+	powerOn(node string)
 	// hasCommand and hasFeature report what can be generated.
 	hasCommand(args []string) bool
 	hasFeature(name string) bool

@@ -6,19 +6,16 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/gitswarm/gitswarm/manager/status"
 )
 
 // command is a gitswarm command that the user ran.
 type command struct {
 	invocation
 	result
-	step     int             // how many lines of the script had begun
-	name     string          // such as "volume move"
-	operands []string        // what follows the name
-	volumes  []string        // that existed before it
-	backups  []status.Backup // likewise
+	step     int      // how many lines of the script had begun
+	name     string   // such as "volume move"
+	operands []string // what follows the name
+	volumes  []string // that existed before it
 }
 
 func (c *command) is(names ...string) bool { return c != nil && slices.Contains(names, c.name) }
@@ -85,9 +82,11 @@ func (w *world) run(in invocation) *command {
 	if c.is("volume prune", "volume rm", "down") {
 		c.volumes = w.volumes()
 	}
-	if c.is("volume restore") {
-		w.noteBackups()
-		c.backups = w.backupList()
+	if c.is("volume failover") {
+		c.args = append(slices.Clone(c.args), "--timeout", w.pace.busy.String())
+	}
+	if dataCommands[c.name] != nil {
+		w.survey()
 	}
 	w.label = c.name
 	if c.is("approve") && w.last.is("rollback") && w.last.wasRefused() && strings.Contains(w.last.text(), c.target()) {
@@ -118,6 +117,8 @@ func (w *world) run(in invocation) *command {
 	}
 	w.last = c
 	w.noteConfirmation(c)
+	w.expectCopies(c)
+	w.advised = false
 	if after := followUps[c.name]; after != nil {
 		after(w, c)
 	}
@@ -173,6 +174,11 @@ func (w *world) expand(c *command) (args []string) {
 			word = w.production()
 		case word == "DBNODE":
 			word = w.databaseNode()
+		case word == "BUCKET":
+			args = append(args, w.bucketFlags(args[len(args)-1])...)
+			continue
+		case word == "ASIDE":
+			word = w.oldestAside(w.data.onDisk(args[len(args)-1]))
 		case word == "BACKUP":
 			_, operands := splitCommand(args)
 			word = backupID.FindString(w.quietly("backup", "ls", operands[0]).stdout)
@@ -198,6 +204,16 @@ func (w *world) pendingPlan() (id string) {
 		id = cmp.Or(id, planID.FindString(p.Command))
 	}
 	return id
+}
+
+// oldestAside returns the ID of the oldest data of a volume that is set aside, or "".
+func (w *world) oldestAside(volume string) string {
+	for _, files := range w.data.filesOf(volume) {
+		if copies := w.data.copies[files].ofKind(aside); len(copies) > 0 {
+			return slices.MinFunc(copies, func(a, b dataCopy) int { return a.asOf - b.asOf }).id
+		}
+	}
+	return ""
 }
 
 // databaseNode returns the node of the first database that runs, or "".
@@ -261,7 +277,9 @@ func (w *world) follow(subject string) {
 		line := p.Command
 		if p.Advice != nil {
 			for _, option := range slices.Backward(p.Advice.Options) {
-				line = cmp.Or(option.Command, line)
+				if option.Kind != "wait" {
+					line = cmp.Or(option.Command, line)
+				}
 			}
 		}
 		for _, args := range suggestions(p.Text) {
@@ -272,8 +290,9 @@ func (w *world) follow(subject string) {
 			if !ok || tried[rest] {
 				continue
 			}
-			tried[rest] = true
-			if c := w.runSuggested(w.directoryOf(p.Subject), strings.Fields(rest)); c != nil && c == w.last && c.exit != 1 {
+			tried[rest], w.advised = true, p.Advice != nil
+			c := w.runSuggested(w.directoryOf(p.Subject), strings.Fields(rest))
+			if w.advised = false; c != nil && c == w.last && c.exit != 1 {
 				return // the other problems are out of date
 			}
 		}

@@ -32,20 +32,19 @@ var readOnly = list(`backup, stack, stack ls,
 
 // excluded gives the reason why each other command is not generated.
 var excluded = map[string]string{
-	"init, join, daemon, secret encrypt, backup target add": "the test runs it to set up the cluster and its files",
-	"context add, context rm, context use, secret edit":     "it changes only files on the user's machine",
+	"init, join, daemon, secret encrypt":                "the test runs it to set up the cluster and its files",
+	"context add, context rm, context use, secret edit": "it changes only files on the user's machine",
 	"cluster restore": "the steps rehearse and restore run it",
 	"promote":         "it only commits new images, as release does",
 	"exec, cp":        "it changes only files in a container, which the test writes directly",
-	"daemon clear, cluster upgrade, cluster unlock, cluster unlock-key":              "it clears, replaces or unlocks a whole manager: see test/e2e and test/upgrade",
-	"node promote, node demote":                                                      "the test's clusters keep their managers: see test/sim and test/chaos",
-	"node add, node reboot, node replace, import compose, import move, import swarm": "it needs an SSH server or a Docker engine",
-	"backup target rm":                                   "the checks of a recovery need the target",
-	"cert retry, cert rm, cert set":                      "it changes only certificates, and the test's domains use plain HTTP",
-	"notify add, notify rm, notify test, source webhook": "it changes only how other systems are called or call in",
-	"registry login, registry logout, registry set":      "the test's registry needs no credentials or settings",
-	"image push, image rm, image signing-key":            "the test's images come from a registry or a build, and none is pushed or signed",
-	"kv import, kv session rm":                           "it changes only keys, as kv set does, and no container of the test holds a session",
+	"daemon clear, cluster upgrade, cluster unlock, cluster unlock-key":                    "it clears, replaces or unlocks a whole manager: see test/e2e and test/upgrade",
+	"node promote, node demote":                                                            "the test's clusters keep their managers: see test/sim and test/chaos",
+	"node add, node reboot, node replace, import compose, import move, import swarm":       "it needs an SSH server or a Docker engine",
+	"cert retry, cert rm, cert set":                                                        "it changes only certificates, and the test's domains use plain HTTP",
+	"notify add, notify rm, notify test, source webhook":                                   "it changes only how other systems are called or call in",
+	"registry login, registry logout, registry set":                                        "the test's registry needs no credentials or settings",
+	"image push, image rm, image signing-key":                                              "the test's images come from a registry or a build, and none is pushed or signed",
+	"kv import, kv session rm":                                                             "it changes only keys, as kv set does, and no container of the test holds a session",
 	"node join-token manager, node join-token worker, user trust domain, user trust email": "it changes only who may connect",
 	"user trust forgejo, user trust github, user trust gitlab":                             "it changes only who may connect",
 	"user trust group": "it changes only who may connect",
@@ -57,7 +56,7 @@ func TestEveryCommandIsGeneratedOrExcluded(t *testing.T) {
 		classified = append(classified, list(names)...)
 	}
 	var generated []string
-	for _, op := range slices.Concat(operations, offsiteOperations, previewOperations) {
+	for _, op := range slices.Concat(operations, offsiteOperations, previewOperations, copyOperations, bucketOperations) {
 		for _, args := range op.commands() {
 			name, _ := splitCommand(args)
 			generated = append(generated, name)

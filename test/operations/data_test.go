@@ -18,17 +18,19 @@ import (
 type data struct {
 	ledgers  map[string]*ledger   // by identity
 	contents map[string][]string  // rows by named volume, and by slot for a member
-	aside    map[string][]string  // what undo brings back
 	shown    map[string]string    // the current names of renamed volumes; all else here uses their names on disk
 	authors  map[string]container // who wrote each row
 	written  int
 
 	consents map[string]bool // by container.place: the user has agreed that it is left, and that is yet to happen
 
-	backups  map[backupKey]*backup
-	known    map[string]bool     // the files that a database has ever run on
-	seen     map[string][]string // exactly what those hold, unless a command has replaced them since
-	restored map[string]restored // files that no database has run on since their restore
+	// By container.files.
+	histories map[string]*history
+	copies    map[string]copyList    // as of the last survey
+	expected  map[string]expectation // until a database has run on the result of a command
+	permitted map[string]expectation // what lost data may come back as
+
+	removed map[string]bool // "VOLUME ID" of the backups that the user deleted; a node that is down still has them
 }
 
 // ledger is what one database must see.
@@ -40,9 +42,9 @@ type ledger struct {
 
 func newData() data {
 	return data{
-		ledgers: map[string]*ledger{}, contents: map[string][]string{}, aside: map[string][]string{}, shown: map[string]string{},
-		authors: map[string]container{}, consents: map[string]bool{}, backups: map[backupKey]*backup{},
-		known: map[string]bool{}, seen: map[string][]string{}, restored: map[string]restored{},
+		ledgers: map[string]*ledger{}, contents: map[string][]string{}, shown: map[string]string{},
+		authors: map[string]container{}, consents: map[string]bool{}, removed: map[string]bool{},
+		histories: map[string]*history{}, expected: map[string]expectation{}, permitted: map[string]expectation{},
 	}
 }
 
@@ -95,22 +97,20 @@ func (w *world) awaitsChange(c container) bool {
 func (d *data) destroy(volume string) {
 	volume = d.onDisk(volume)
 	d.confirm(volume)
-	d.aside[volume] = d.contents[volume]
-	deleteVolume(d.contents, volume)
-	deleteVolume(d.seen, volume)
-	deleteVolume(d.restored, volume)
+	maps.DeleteFunc(d.contents, func(files string, _ []string) bool { return withoutSlot(files) == volume })
+	for _, files := range d.filesOf(volume) {
+		d.forget(files)
+	}
 }
 
-func deleteVolume[V any](byFiles map[string]V, volume string) {
-	maps.DeleteFunc(byFiles, func(files string, _ V) bool { return withoutSlot(files) == volume })
-}
-
-// undo exchanges a volume's contents for those that were set aside last.
-func (d *data) undo(volume string) {
-	volume = d.onDisk(volume)
-	back := d.aside[volume]
-	d.destroy(volume)
-	d.contents[volume] = back
+// forget allows one database's files to lose their rows.
+func (d *data) forget(files string) {
+	delete(d.contents, files)
+	delete(d.expected, files)
+	d.histories[files].released = true
+	for identity, l := range d.ledgers {
+		l.confirmed = l.confirmed || l.volume == withoutSlot(files) && slotOf(identity) == slotOf(files)
+	}
 }
 
 func containsAll(have, want []string) bool {
@@ -118,16 +118,16 @@ func containsAll(have, want []string) bool {
 }
 
 // checkData verifies that no database has lost sight of its rows and no volume has lost any.
-func (w *world) checkData() {
+func (w *world) checkData(c *command) {
 	for _, p := range w.before.status.Problems {
 		if p.Code == "restore-running" { // it waited for its quorum group, and can complete in any later step
 			w.data.destroy(p.Subject)
 		}
 	}
 	w.checkSources()
-	w.checkRestored()
-	w.noteRows()
-	w.noteBackups()
+	w.checkCopies(c)
+	w.survey()
+	w.checkAdvice()
 	maps.DeleteFunc(w.data.consents, func(place string, _ bool) bool {
 		return !slices.ContainsFunc(w.running, func(c container) bool { return c.place() == place && w.awaitsChange(c) })
 	})
@@ -155,7 +155,7 @@ func (w *world) checkData() {
 			w.writeRow(c)
 		}
 	}
-	w.noteRows()
+	w.survey()
 }
 
 // dataCheck returns the name of the check that guards a container's rows.

@@ -29,18 +29,11 @@ var followUps = map[string]func(*world, *command){
 			w.fetch()
 		}
 	},
-	"volume restore": (*world).noteRestore,
-	"volume abandon": func(w *world, c *command) {
-		if c.exit == 0 {
-			w.data.destroy(c.target())
-		}
-	},
-	"volume undo": func(w *world, c *command) {
-		if c.exit == 0 {
-			w.data.undo(c.target())
-		}
-	},
+	"backup target add": (*world).noteTarget, "backup target set": (*world).noteTarget, "backup target rm": (*world).noteTarget,
 	"backup rm": func(w *world, c *command) {
+		if c.exit == 0 {
+			w.data.removed[w.data.onDisk(c.target())+" "+backupTime.FindString(c.operand(1))] = true
+		}
 		if w.sites != nil {
 			w.sites.deleted = append(w.sites.deleted, backupTime.FindString(c.operand(1)))
 		}
@@ -52,7 +45,7 @@ var followUps = map[string]func(*world, *command){
 	},
 	"cluster backup": (*world).noteStateBackup,
 	"leave":          func(w *world, c *command) { w.retire(c, c.node) },
-	"node rm":        func(w *world, c *command) { w.retire(c, c.target()) },
+	"node rm":        func(w *world, c *command) { w.retire(c, without(c.operands, "--force")[0]) },
 }
 
 // storeVariables records that a stack's variables may have changed.
@@ -83,6 +76,9 @@ func releasedTag(c *command) string { return c.operand(0)[strings.LastIndex(c.op
 
 // retire switches a machine off once it has been removed from the cluster.
 func (w *world) retire(c *command, node string) {
+	if c.exit == 0 {
+		w.down = without(w.down, node)
+	}
 	if c.exit != 0 || !slices.Contains(w.nodes[1:], node) {
 		return
 	}
@@ -92,11 +88,6 @@ func (w *world) retire(c *command, node string) {
 		if time.Since(began) > w.pace.busy {
 			w.fail("suggestion", "%s has left, and cannot be removed: %s", node, w.quietly("node", "rm", node).text())
 			break
-		}
-	}
-	for files := range w.data.contents {
-		if volume := withoutSlot(files); c.has("--force") && names(c.text(), volume) {
-			w.data.destroy(volume)
 		}
 	}
 }
@@ -205,10 +196,11 @@ var effects = map[string]func(*world, *command) string{
 	},
 	"volume backup": func(w *world, c *command) string {
 		w.checkStillRunning()
-		return unless(backupID.MatchString(w.quietly("backup", "ls", c.target()).stdout), "no backup is listed") + w.checkUploaded(c)
+		return unless(backupID.MatchString(w.quietly("backup", "ls", c.target()).stdout), "no backup is listed") + madeCopy(backup)(w, c)
 	},
+	"volume sync":     func(w *world, c *command) string { return keepsServices(w, c) + madeCopy(standby)(w, c) },
 	"volume restore":  keepsServices,
-	"volume failover": keepsServices, "volume undo": keepsServices, "volume sync": keepsServices, "volume adopt": keepsServices, "stack rebalance": keepsServices,
+	"volume failover": keepsServices, "volume undo": keepsServices, "volume adopt": keepsServices, "stack rebalance": keepsServices,
 	"leave": keepsServices, "node rm": keepsServices, "cluster rotate-ca": keepsServices, "cluster set": keepsServices,
 	"cluster rotate-keys": keepsServices, "secret rotate-key": keepsServices, "image prune": keepsServices,
 	"node drain": emptiesNodes,

@@ -65,13 +65,13 @@ func header(seed uint64, isReal bool) string {
 	if local || isOffsite(text) {
 		return text
 	}
-	if len(nodes) >= 3 && seed%5 == 0 {
+	if hasWorker := len(nodes) > 3; len(nodes) >= 3 && seed%5 == 0 && (hasWorker || !*copiesFlag) {
 		text += " managers"
 	}
 	if seed%3 != 0 || *previewsFlag {
 		text += " forge"
 	}
-	if hasForge(text) && seed%11 > 5 || *previewsFlag {
+	if hasForge(text) && seed%11 > 5 && !*copiesFlag || *previewsFlag {
 		text += " previews"
 	}
 	return text

@@ -155,16 +155,20 @@ type generator struct {
 	features []string
 	n        int // makes names unique
 
+	mortal     bool // nodes die and return
+	hasBuckets bool // backup targets come and go
 	replicated bool // the sequence has replicas and quorum groups
 }
 
 // clusterSize chooses the nodes for a seed, and whether they have a backup target.
 func clusterSize(seed uint64, isReal bool) string {
 	switch {
-	case *replicasFlag && isReal:
+	case (*replicasFlag || *copiesFlag) && isReal:
 		return "nodes 3"
 	case *replicasFlag:
 		return []string{"nodes 1", "nodes 3", "nodes 4", "nodes 3", "nodes 4", "nodes 3", "nodes 2"}[seed%7]
+	case *copiesFlag:
+		return []string{"nodes 3", "nodes 4"}[seed%2]
 	case *previewsFlag && isReal:
 		return []string{"nodes 1", "nodes 3"}[seed%2]
 	case !isReal && seed%4 == 3:
@@ -184,7 +188,9 @@ func generate(w *world, seed uint64, steps int) {
 	g.chooseReplicas()
 	g.chooseDelivery()
 	g.choosePreviews()
+	g.chooseCopies()
 	g.begin()
+	g.makeCopies()
 	g.openFirstPull()
 	disasters := g.planDisasters(steps)
 	for ; steps >= 0 && !w.done(); steps-- {
@@ -353,7 +359,7 @@ func (g *generator) value(kind string) string {
 	case "node":
 		list = g.nodes
 	case "worker":
-		list = g.nodes[g.managers:]
+		list = g.workers()
 	case "git-stack":
 		list = sortedKeys(g.tree.stacks)
 	case "shop-service":
@@ -384,10 +390,10 @@ func (g *generator) value(kind string) string {
 				list = append(list, c.service())
 			}
 		}
-	case "set-aside":
-		list = sortedKeys(g.data.aside)
+	case "set-aside", "data-node", "down", "lost", "protected", "restorable", "left-behind", "target", "spare-bucket":
+		list = g.fromCopies(kind)
 	case "volume", "backed-up":
-		list = slices.DeleteFunc(g.volumes(), func(string) bool { return kind == "backed-up" && len(g.data.backups) == 0 })
+		list = slices.DeleteFunc(g.volumes(), func(string) bool { return kind == "backed-up" && len(g.fromCopies("restorable")) == 0 })
 	case "service", "db", "released", "tagged-stack", "location", "renamed-volume", "owned-volume", "web", "site", "site-stack":
 		list = g.fromServices(kind)
 	case "replicated", "member", "copy", "move", "member-volume", "crowded":
@@ -436,6 +442,9 @@ func (g *generator) newService(stack, image string) string {
 	}
 	if g.sites != nil && image == "db" && !strings.Contains(text, " backup") && g.chance(90) {
 		text += " backup"
+	}
+	if image == "db" {
+		text += g.protection(strings.Fields(text))
 	}
 	return text
 }

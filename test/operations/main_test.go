@@ -25,6 +25,7 @@ var (
 	recoveryFlag  = flag.Bool("recovery", false, "lose and restore the site in every sequence of TestReal")
 	replicasFlag  = flag.Bool("replicas", false, "deploy replicated services and quorum groups in every sequence")
 	previewsFlag  = flag.Bool("previews", false, "open pull requests with previews in every sequence")
+	copiesFlag    = flag.Bool("copies", false, "let nodes die and return, and restore their data, in every sequence")
 	scriptFlag    = flag.String("script", "", "run the scripts that match this pattern instead of seeds")
 	shrinkFlag    = flag.Int("shrink", 80, "how many shorter scripts to try for each kind of failure")
 	jobsFlag      = flag.Int("jobs", 3, "sequences that run at once")
@@ -41,6 +42,7 @@ func TestMain(m *testing.M) {
 	must(err)
 	defer os.RemoveAll(home)
 	isolateCLI(home)
+	setBucketDialer(dialS3)
 	m.Run()
 	if path := os.Getenv(tallyEnv); path != "" {
 		total.save(path)

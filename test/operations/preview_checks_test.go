@@ -3,6 +3,7 @@ package operations
 import (
 	"cmp"
 	"fmt"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -320,7 +321,7 @@ func (w *world) tracesOf(name string) string {
 		if err == nil || !strings.HasPrefix(err.Error(), "404") {
 			return fmt.Sprintf("%s was removed, but %s has a route for it: %v", name, node, err)
 		}
-		if dirs := w.cluster.volumeDirs(node, name+"-*"); len(dirs) > 0 {
+		if dirs, _ := filepath.Glob(filepath.Join(w.cluster.dataDir(node), "volumes", name+"-*", "*")); len(dirs) > 0 {
 			return fmt.Sprintf("%s was removed, but %s has %v", name, node, dirs)
 		}
 	}

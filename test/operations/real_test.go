@@ -49,11 +49,12 @@ func TestReal(t *testing.T) {
 		}
 	}()
 	var s3 *seaweed.Server
-	startS3 := sync.OnceFunc(func() {
+	startS3 := sync.OnceValue(func() *seaweed.Server {
 		dir, err := os.MkdirTemp(l.Dir, "s3-")
 		must(err)
 		s3, err = seaweed.Start(t.Context(), seaweed.Config{Dir: dir})
 		must(err)
+		return s3
 	})
 	defer func() {
 		if s3 != nil {
@@ -64,12 +65,11 @@ func TestReal(t *testing.T) {
 		dir, err := os.MkdirTemp(l.Dir, "user-")
 		must(err)
 		c := newRealCluster(l, header)
+		c.s3 = startS3
 		defer c.close()
 		w := newWorld(c, dir, header, pace{poll: 250 * time.Millisecond, calm: time.Second, degraded: 6 * time.Second, busy: 30 * time.Second})
 		if isOffsite(header) {
-			startS3()
-			w.addBackupTarget(c, s3)
-			defer w.sites.bucket.proxy.Close()
+			w.addBackupTarget(c)
 		}
 		defer w.close()
 		if hasForge(header) {
@@ -85,6 +85,8 @@ type realCluster struct {
 	eventLog
 	site     atomic.Pointer[[]*lab.Host] // production; the first host is its manager
 	managers int
+	s3       func() *seaweed.Server // starts it on first use
+	proxies  []*http.Server         // of the buckets
 	stop     context.CancelFunc
 	watcher  sync.WaitGroup
 }
@@ -145,6 +147,9 @@ func (c *realCluster) addHost() *lab.Host {
 func (c *realCluster) close() {
 	c.stop()
 	c.watcher.Wait()
+	for _, proxy := range c.proxies {
+		proxy.Close()
+	}
 	must(c.Close())
 }
 
@@ -257,10 +262,7 @@ func (c *realCluster) hostDirs() (dirs []string) {
 	return dirs
 }
 
-func (c *realCluster) volumeDirs(node, stacks string) []string {
-	dirs, _ := filepath.Glob(filepath.Join(c.host(node).Dir, "data", "volumes", stacks, "*"))
-	return dirs
-}
+func (c *realCluster) dataDir(node string) string { return filepath.Join(c.host(node).Dir, "data") }
 
 func (c *realCluster) restartDaemon(node string, pause time.Duration) {
 	c.host(node).Stop()
@@ -269,6 +271,11 @@ func (c *realCluster) restartDaemon(node string, pause time.Duration) {
 }
 
 func (c *realCluster) powerOff(node string) { must(c.host(node).Crash()) }
+
+func (c *realCluster) powerOn(node string) {
+	must(c.host(node).Boot())
+	c.startHost(c.host(node))
+}
 
 // probes caches the output of commands that tell what the binary under test has.
 var probes sync.Map

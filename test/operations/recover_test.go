@@ -11,12 +11,15 @@ import (
 )
 
 // recover verifies that a good commit and the suggested commands lead back to healthy. Beyond those,
-// the user only undoes what status has no reason to question: a drained node and a removed source.
+// the user only undoes what status has no reason to question: a node that is off or drained, and a removed source.
 func (w *world) recover() {
 	w.lookAround()
 	w.outageStep(false)
 	if w.moving == "bad" {
 		w.moveTag("1")
+	}
+	for w.label = "power-on"; len(w.down) > 0 && !w.done(); {
+		w.powerOn("")
 	}
 	if !w.local && !w.canPlace() {
 		w.run(invocation{args: append([]string{"node", "activate"}, w.nodes...)})

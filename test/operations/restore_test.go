@@ -2,127 +2,308 @@ package operations
 
 import (
 	"cmp"
-	"maps"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
-
-	"github.com/gitswarm/gitswarm/manager/status"
-	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// backupKey identifies a backup by its volume's name on disk.
-type backupKey struct{ volume, id string }
-
-// backup is what the test knows about a backup's contents.
-type backup struct {
-	// rows has what the files held while the backup ran, by container.files. There are several
-	// versions only if it ran during several steps.
-	rows  map[string][][]string
-	ended bool
+// expectation is what a command has promised a database: exactly the rows of one of some copies.
+type expectation struct {
+	check  string
+	reason string // why those
+	copies copyList
 }
 
-func (w *world) backupList() (list []status.Backup) {
-	w.get("/v1/volumes/backups", &list) // fails without a cluster
-	return list
+// dataCommands replace a database's files. Each returns the copies that the command may choose from, and
+// the reason. The copies are those from before the command.
+var dataCommands = map[string]func(*world, *command, string) (copyList, string){
+	"volume restore": (*world).restoreYields, "volume undo": (*world).undoYields, "volume failover": (*world).failoverYields,
+	"volume adopt": (*world).adoptYields, "volume abandon": (*world).abandonYields,
 }
 
-// noteRows records what the databases see now.
-func (w *world) noteRows() {
-	for _, k := range w.running {
-		if rows, err := k.readRows(); err == nil {
-			w.data.seen[k.files()], w.data.known[k.files()] = rows, true
-		}
+// unchanged stands for the rows that a database has.
+func (w *world) unchanged(files string) copyList {
+	h := w.data.histories[files]
+	return copyList{{kind: inPlace, place: h.node, rows: h.rows()}}
+}
+
+// namedCopy returns the ID that the user gave restore or undo, or "".
+func (c *command) namedCopy() string {
+	if strings.HasPrefix(c.operand(1), "-") {
+		return c.flag("--backup")
 	}
+	return c.operand(1)
 }
 
-// noteBackups records the rows of new backups, including scheduled ones. It must run before rows change.
-func (w *world) noteBackups() {
-	for _, listed := range w.backupList() {
-		key := backupKey{w.data.onDisk(listed.Volume), listed.ID}
-		b := cmp.Or(w.data.backups[key], &backup{rows: map[string][][]string{}})
-		for files, rows := range w.data.seen {
-			if !b.ended && withoutSlot(files) == key.volume {
-				b.rows[files] = append(b.rows[files], rows)
+// leftByMoves returns the directories that a database has left on nodes that are up.
+func (w *world) leftByMoves(files string) copyList {
+	return w.reachable(w.data.copies[files]).ofKind(inPlace).where(func(c dataCopy) bool { return c.place != w.data.histories[files].node })
+}
+
+func (w *world) restoreYields(c *command, files string) (copyList, string) {
+	all := w.reachable(w.data.copies[files])
+	switch id := c.namedCopy(); {
+	case id == "standby":
+		return all.ofKind(standby), "the command named the standby copy"
+	case id == "moved" || id == "found":
+		return w.leftByMoves(files), "the command named the copy that a move left"
+	case id != "":
+		return all.where(func(k dataCopy) bool { return k.id == id }), "the command named " + id
+	case w.isLost(files):
+		return w.newestUsable(files), "the data is lost, and the newest usable copy is the default"
+	}
+	return w.beforeEmptyStart(files, all.ofKind(backup)), "the newest backup is the default"
+}
+
+// newestUsable returns the copies that lose the least of a database whose node is gone.
+func (w *world) newestUsable(files string) copyList {
+	h := w.data.histories[files]
+	var usable copyList
+	for _, c := range w.reachable(w.data.copies[files]) {
+		if c.kind == standby && c.asOf < h.replaced { // outdated, unless a sync since has found nothing to change
+			if c.asOf, c.doubtful = h.lastHeld(c.rows), true; c.asOf < h.replaced {
+				continue
 			}
 		}
-		b.ended, w.data.backups[key] = listed.Ended != nil, b
+		// Nothing says when a standby copy that was set aside was last synced. A replica's directory in the
+		// copy of other replicas is not a copy of its own.
+		c.doubtful = c.doubtful || c.isFormerStandby() || c.kind == inPlace && w.hasOtherReplica(files, c.place)
+		usable = append(usable, c)
 	}
+	return slices.Concat(usable.newest(), w.beforeEmptyStart(files, usable))
 }
 
-// holds reports whether a backup is of the given replica's files.
-func holds(b status.Backup, files string) bool {
-	slot, err := strconv.Atoi(strings.TrimPrefix(files, withoutSlot(files)+"#"))
-	return err != nil || b.Replicas == "" || swarm.SlotSet(b.Replicas).Has(slot)
+func (c dataCopy) isFormerStandby() bool { return strings.HasPrefix(c.id, "standby-") }
+
+func (w *world) hasOtherReplica(files, node string) bool {
+	return slices.ContainsFunc(w.data.filesOf(withoutSlot(files)), func(other string) bool {
+		return other != files && w.data.histories[other].node == node
+	})
 }
 
-// restored is what a database must find when it next runs.
-type restored struct {
-	origin   string
-	versions [][]string
+// beforeEmptyStart returns the newest copies, but prefers the data from before a volume started empty.
+func (w *world) beforeEmptyStart(files string, copies copyList) copyList {
+	for len(copies.certain()) > 0 {
+		began := w.data.histories[files].began(copies.certain().newest()[0].rows)
+		earlier := copies.where(func(c dataCopy) bool { return c.asOf < began })
+		if len(earlier.certain()) == 0 {
+			return slices.Concat(copies.newest(), earlier)
+		}
+		copies = earlier
+	}
+	return copies
 }
 
-var restoredFrom = regexp.MustCompile(`restored from backup (\S+)`)
+// undoYields includes what a node that is down will set aside. If that was in use last, the command must fail.
+func (w *world) undoYields(c *command, files string) (copyList, string) {
+	h := w.data.histories[files]
+	copies := w.data.copies[files].on(c.flag("--node")).where(func(k dataCopy) bool {
+		return k.kind == aside || k.kind == inPlace && k.place != h.node && slices.Contains(h.stranded, k.place)
+	})
+	if id := c.namedCopy(); id != "" {
+		return copies.where(func(k dataCopy) bool { return k.id == id }), "the command named " + id
+	}
+	for i := range copies {
+		copies[i].doubtful = copies[i].isFormerStandby() // it was never in use
+	}
+	if len(copies.withRows()) > 0 {
+		copies = copies.withRows()
+	}
+	return copies.newest(), "the data that was in use last is the default"
+}
 
-// noteRestore works out which rows each replica must have after `volume restore`.
-func (w *world) noteRestore(c *command) {
-	if c.exit != 0 || c.has("--cancel") || c.has("--dry-run") {
+func (w *world) failoverYields(c *command, files string) (copyList, string) {
+	if !w.isLost(files) {
+		return w.unchanged(files), "a failover from a node that is up loses nothing"
+	}
+	return w.reachable(w.data.copies[files]).ofKind(standby), "a failover uses the standby copy"
+}
+
+func (w *world) adoptYields(c *command, files string) (copyList, string) {
+	return w.data.copies[files].ofKind(inPlace).on(c.flag("--node")), "the command named that node"
+}
+
+func (w *world) abandonYields(c *command, files string) (copyList, string) {
+	empty := copyList{{kind: inPlace, place: "any node"}}
+	if w.advised {
+		return empty, "advice uses abandon only to start empty"
+	}
+	return slices.Concat(empty, w.data.copies[files].ofKind(inPlace).where(func(k dataCopy) bool { return k.place != w.data.histories[files].node })),
+		"the volume was abandoned"
+}
+
+// expectCopies works out which rows each database must have after a command that replaces data.
+func (w *world) expectCopies(c *command) {
+	yields, volume := dataCommands[c.name], w.data.onDisk(c.target())
+	if yields == nil || c.has("--cancel") || c.has("--dry-run") {
 		return
 	}
-	volume, before, pending := w.data.onDisk(c.target()), maps.Clone(w.data.seen), maps.Clone(w.data.restored)
+	wants := map[string]expectation{}
+	for _, files := range w.data.filesOf(volume) {
+		copies, reason := yields(w, c, files)
+		want := expectation{"copy of " + strings.TrimPrefix(c.name, "volume "), reason, copies}
+		if w.isLost(files) && len(copies) > 0 { // the command may fail after the switch, or leave this replica out
+			w.data.permitted[files] = want
+			w.checkAdvisedCopy(c, files, copies)
+		}
+		w.checkRefusal(c, files, want)
+		if slotOf(files) != 0 {
+			want = w.forReplica(c, files, want)
+		}
+		if slotOf(files) == 0 || len(want.copies) > 0 {
+			wants[files] = want
+		}
+	}
+	if c.exit != 0 {
+		return
+	}
 	w.data.destroy(c.target())
-	for _, files := range sortedKeys(w.data.known) {
-		if withoutSlot(files) != volume {
+	for files, want := range wants {
+		w.data.expected[files] = want
+		w.data.histories[files].released = want.copies.has(nil)
+	}
+}
+
+// checkRefusal verifies that a command does not wait for a node that is down if the right copy is elsewhere.
+func (w *world) checkRefusal(c *command, files string, want expectation) {
+	blames := func(node string) bool {
+		return strings.Contains(c.stderr, "node "+node+", which has the data, is unreachable")
+	}
+	available := len(want.copies) > 0 && len(w.reachable(want.copies)) == len(want.copies)
+	if c.exit != 0 && slotOf(files) == 0 && available && slices.ContainsFunc(w.down, blames) {
+		w.fail(want.check, "%s, but %s: %v", strings.TrimSpace(c.stderr), want.reason, want.copies)
+	}
+}
+
+// forReplica adapts an expectation to a volume whose replicas have their own data, of which a command may
+// replace only some. It has no copies if the replica's data is lost, and may stay so.
+func (w *world) forReplica(c *command, files string, want expectation) expectation {
+	h, node := w.data.histories[files], c.flag("--node")
+	kept := expectation{want.check, "the command does not cover this replica", w.unchanged(files)}
+	if pending, exists := w.data.expected[files]; exists {
+		kept = pending
+	}
+	anyReplica := func(is func(string) bool) bool { return slices.ContainsFunc(w.data.filesOf(withoutSlot(files)), is) }
+	startedEmpty := func(other string) bool {
+		h := w.data.histories[other]
+		began := h.began(h.rows())
+		return slices.ContainsFunc(w.data.copies[other].withRows(), func(k dataCopy) bool { return began < 0 || k.asOf < began })
+	}
+	switch byDefault := c.is("volume restore") && c.namedCopy() == ""; {
+	case c.is("volume abandon") && (node == "" || node == h.node || w.isLost(files) && !w.isUp(node)):
+	case w.isLost(files):
+		want.copies = nil
+	case len(want.copies) == 0, c.is("volume abandon"):
+		return kept
+	case c.is("volume undo", "volume adopt"), byDefault && (anyReplica(w.isLost) || anyReplica(startedEmpty)):
+		want.copies = slices.Concat(want.copies, kept.copies)
+	}
+	return want
+}
+
+// checkAdvisedCopy verifies that the first advice for lost data leads to the newest copy.
+func (w *world) checkAdvisedCopy(c *command, files string, offered copyList) {
+	best := w.newestUsable(files)
+	if !w.advised || c.exit != 0 || slotOf(files) != 0 || len(best.certain()) == 0 {
+		return
+	}
+	if w.applies("advice") && !slices.ContainsFunc(offered, func(k dataCopy) bool { return best.has(k.rows) }) {
+		w.fail("advice", "status first suggests gitswarm %s, which yields %v, but the newest copy is %v", strings.Join(c.args, " "), offered, best)
+	}
+}
+
+// checkAdvice verifies that status offers abandon only as the way to start empty.
+func (w *world) checkAdvice() {
+	for _, p := range w.status.Problems {
+		if p.Advice == nil {
 			continue
 		}
-		if id := c.expectedBackup(files); id != "" {
-			b := cmp.Or(w.data.backups[backupKey{volume, id}], &backup{})
-			w.data.restored[files] = restored{"backup " + id, b.rows[files]}
-		} else if rows, known := before[files]; known {
-			w.data.restored[files] = restored{"the replica, which the restore does not cover,", [][]string{rows}}
-		} else {
-			w.data.restored[files] = pending[files]
+		for _, option := range p.Advice.Options {
+			if strings.Contains(option.Command, "volume abandon") && w.applies("advice") && !strings.Contains(strings.ToLower(option.Text), "empty") {
+				w.fail("advice", "status offers %s for something else than an empty start: %s", option.Command, option.Text)
+			}
 		}
 	}
 }
 
-// expectedBackup returns the backup that a restore must give a replica, or "": the one that the user
-// named, or else the newest. If the volume has started empty in between, the command chooses
-// between the earlier and the later data, and says which.
-func (c *command) expectedBackup(files string) (id string) {
-	named := backupID.FindString(strings.Join(c.operands, " "))
-	candidates := slices.DeleteFunc(slices.Clone(c.backups), func(b status.Backup) bool {
-		return b.Volume != c.target() || !holds(b, files)
-	})
-	uid := ""
-	for _, match := range restoredFrom.FindAllStringSubmatch(c.stdout, -1) {
-		if at := slices.IndexFunc(candidates, func(b status.Backup) bool { return b.ID == match[1] }); at >= 0 {
-			uid = candidates[at].UID
+// checkCopies verifies that each database has the rows that a command promised, and that none has
+// started empty without the user's consent. It must run before the survey.
+func (w *world) checkCopies(c *command) {
+	now := w.sightings()
+	for _, files := range sortedKeys(w.data.histories) {
+		h := w.data.histories[files]
+		seen, exists := now[files]
+		w.expectAfterLoss(files, seen)
+		want, pending := w.data.expected[files]
+		switch {
+		case pending && exists:
+			w.checkExpected(files, seen, want)
+		case pending && c.is("volume restore", "volume undo", "volume failover", "volume adopt") && c.exit == 0 && slotOf(files) == 0 &&
+			w.data.onDisk(c.target()) == files:
+			w.fail(want.check, "the command exited with 0, but %s is on no node that is up", files)
+		case seen.running && len(seen.rows) == 0 && len(h.rows()) > 0 && !strings.HasPrefix(files, "/"):
+			known := w.knownCopies(files)
+			if w.applies("empty start", skipIf(h.released, "the user gave the data up"), skipIf(len(known) == 0, "no copy is left")) {
+				w.fail("empty start", "%s has started empty on %s, although there is %v", files, seen.node, known)
+			}
 		}
 	}
-	for _, b := range candidates {
-		eligible := b.Usable && (uid == "" || b.UID == uid)
-		if b.ID == named || named == "" && eligible {
-			id = max(id, b.ID)
-		}
-	}
-	return id
 }
 
-// checkRestored verifies that a database has exactly the restored rows when it first runs again,
-// which is in a later step if its stack is stopped.
-func (w *world) checkRestored() {
-	for _, k := range w.running {
-		want, pending := w.data.restored[k.files()]
-		rows, err := k.readRows()
-		if !pending || err != nil {
-			continue
+// knownCopies returns the copies with rows that the cluster has, even on nodes that are down.
+func (w *world) knownCopies(files string) copyList {
+	return w.data.copies[files].withRows().where(func(c dataCopy) bool { return w.isUp(c.place) || slices.Contains(w.down, c.place) })
+}
+
+// expectAfterLoss notices that lost data is in use on another node, or that nothing can bring it back.
+func (w *world) expectAfterLoss(files string, seen sighting) {
+	h := w.data.histories[files]
+	want, permitted := w.data.permitted[files]
+	_, pending := w.data.expected[files]
+	switch removed := w.isLost(files) && !slices.Contains(w.down, h.node); {
+	case seen.node == h.node:
+		delete(w.data.permitted, files)
+	case permitted && seen.node != "":
+		if delete(w.data.permitted, files); !pending {
+			w.data.forget(files)
+			w.data.expected[files] = want
 		}
-		delete(w.data.restored, k.files())
-		matches := slices.ContainsFunc(want.versions, func(version []string) bool { return slices.Equal(version, rows) })
-		if w.applies("restored rows", skipIf(len(want.versions) == 0, "no database had run on the files that were backed up")) && !matches {
-			w.fail("restored rows", "%s has %v in %s, but %s had %v", k.replica(), rows, k.volume, want.origin, want.versions)
+	case removed && !pending && len(w.knownCopies(files)) == 0:
+		w.data.forget(files)
+	}
+}
+
+// checkExpected judges the files on their node at once, and again when a database first runs on them.
+func (w *world) checkExpected(files string, seen sighting, want expectation) {
+	h := w.data.histories[files]
+	delete(w.data.expected, files)
+	if w.applies(want.check) && !want.copies.has(seen.rows) {
+		w.fail(want.check, "%s has %v on %s, but %s: %v", files, seen.rows, seen.node, want.reason, want.copies)
+		return
+	}
+	if want.check != "copy at the start" && want.check != "copy of failover" {
+		h.states, h.replaced = append(h.states, seen.rows), len(h.states)
+	}
+	if !seen.running {
+		w.data.expected[files] = expectation{"copy at the start", want.reason, copyList{{kind: inPlace, place: seen.node, rows: seen.rows}}}
+	}
+}
+
+// madeCopy returns the effect of a command that copies the rows of a volume.
+func madeCopy(kind copyKind) func(*world, *command) string {
+	return func(w *world, c *command) string {
+		w.survey()
+		for _, k := range w.running {
+			if k.volume != w.data.onDisk(c.target()) || k.dir == "" || w.overlap != nil {
+				continue
+			}
+			copies := w.data.copies[k.files()].ofKind(kind)
+			if kind == backup && !strings.Contains(c.text(), "is not on target") { // which it says if the server is slow
+				copies = copies.on(w.defaultTarget)
+			}
+			if !copies.has(k.rows()) {
+				return k.replica() + " has rows that no " + string(kind) + " on " + cmp.Or(w.defaultTarget, "a node") + " has"
+			}
 		}
+		return ""
 	}
 }

@@ -3,6 +3,7 @@ package operations
 import (
 	"context"
 	"io"
+	"net"
 	"net/http"
 	"reflect"
 	"time"
@@ -22,6 +23,7 @@ import (
 // A hook whose type has changed panics here, before any test runs.
 var (
 	setRegistryTransport = testhook.SetRegistryTransport.(func(*registry.Config, http.RoundTripper))
+	setBucketDialer      = testhook.SetBucketDialer.(func(func(context.Context, string, string) (net.Conn, error)))
 	pollLocal            = testhook.PollLocal.(func(*gitsync.Syncer, string))
 	loadInProcess        = testhook.LoadInProcess.(func(*compose.Limits))
 	newBuilder           = testhook.NewBuilder.(func(func(wire.BuildRequest, io.Reader) (*buildproto.Result, error)) *nodeagent.Builder)

@@ -40,7 +40,8 @@ type simulatedNode struct {
 	keyring *seal.Keyring                    // nil for a worker
 	manager atomic.Pointer[simulatedManager] // nil unless it runs
 
-	levels sync.Map // the content of each pulled directory's only file, by swarm.Digest
+	setAside sync.Map // time.Time by volume and ID
+	levels   sync.Map // the content of each pulled directory's only file, by swarm.Digest
 
 	mu      sync.Mutex
 	created map[swarm.TaskID]container
@@ -102,6 +103,11 @@ func (n *simulatedNode) powerOff() {
 	for _, id := range n.Running() {
 		n.End(id, runtime.Exit{Lost: true})
 	}
+}
+
+func (n *simulatedNode) powerOn() {
+	must(os.RemoveAll(filepath.Join(n.dir, "boot"))) // a real node keeps it in memory
+	n.start()
 }
 
 // behave mounts a container's volumes, and does what mainScript would.

@@ -98,6 +98,7 @@ type simulatedCluster struct {
 	*images
 	dir      string
 	forge    *forge
+	s3       *simulatedS3
 	managers []string // their addresses
 	founding swarm.Cluster
 	nodes    []*simulatedNode
@@ -105,7 +106,7 @@ type simulatedCluster struct {
 }
 
 func newSimulatedCluster(dir, header string) *simulatedCluster {
-	c := &simulatedCluster{dir: dir, images: newImages()}
+	c := &simulatedCluster{dir: dir, images: newImages(), s3: newSimulatedS3()}
 	c.forge = newForge(c.containers)
 	pushImages(c)
 	names, _ := parseHeader(header)
@@ -150,6 +151,7 @@ func (c *simulatedCluster) close() {
 	for _, n := range c.nodes {
 		n.stopManager()
 	}
+	c.s3.close()
 	time.Sleep(time.Hour) // a bubble must outlast the timeouts that its goroutines still wait for
 }
 
@@ -219,10 +221,7 @@ func (c *simulatedCluster) hostDirs() (dirs []string) {
 	return dirs
 }
 
-func (c *simulatedCluster) volumeDirs(node, stacks string) []string {
-	dirs, _ := filepath.Glob(filepath.Join(c.node(node).dir, "volumes", stacks, "*"))
-	return dirs
-}
+func (c *simulatedCluster) dataDir(node string) string { return c.node(node).dir }
 
 func (c *simulatedCluster) node(name string) *simulatedNode {
 	var i int
@@ -243,6 +242,7 @@ func (c *simulatedCluster) restartDaemon(name string, pause time.Duration) {
 }
 
 func (c *simulatedCluster) powerOff(name string) { c.node(name).powerOff() }
+func (c *simulatedCluster) powerOn(name string)  { c.node(name).powerOn() }
 
 // asThisUser names the callers of a simulated socket, which has no credentials.
 func asThisUser(ctx context.Context) context.Context {

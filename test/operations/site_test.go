@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
-	"github.com/gitswarm/gitswarm/internal/testutil/seaweed"
 	"github.com/gitswarm/gitswarm/manager/api"
 )
 
@@ -41,12 +40,10 @@ type lostSite struct {
 }
 
 // addBackupTarget gives the cluster a prefix of its own on the server.
-func (w *world) addBackupTarget(c *realCluster, server *seaweed.Server) {
-	b := newBucket(server, c.Cluster, filepath.Base(w.dir))
-	credentials, key := filepath.Join(w.dir, "credentials"), filepath.Join(w.dir, "backup.key")
-	writeFile(credentials, strings.Join(server.Env(), "\n"))
-	writeFile(key, b.key.String()+"\n")
-	w.sites = &sites{realCluster: c, bucket: b, access: []string{b.url(), "--endpoint", b.endpoint, "--credentials-file", credentials, "--key-file", key}}
+func (w *world) addBackupTarget(c *realCluster) {
+	access := w.bucketFlags("offsite")
+	w.sites = &sites{realCluster: c, bucket: w.buckets["offsite"], access: access}
+	w.targets["offsite"], w.defaultTarget = true, "offsite"
 	w.expectSuccess(c.host(""), append([]string{"backup", "target", "add", "offsite"}, w.sites.access...)...)
 }
 

@@ -17,7 +17,8 @@ var checkNames = []string{
 	"plan of a lost node", "plan of approvals", "plan of ports", "plan of refusals", "plan of steps", "policy",
 	"progress", "rehearsal", "removal", "restore", "restored data", "restored revision", "restored settings",
 	"retention", "secrecy", "secret", "spread", "status", "suggestion", "superseded", "variable", "window",
-	"working tree", "writers", "consent", "drain", "drain replacement", "restored rows", "start",
+	"working tree", "writers", "consent", "drain", "drain replacement", "start",
+	"advice", "copy at the start", "copy of abandon", "copy of adopt", "copy of failover", "copy of restore", "copy of undo", "empty start",
 	"cron", "domain", "errors", "errors rolled back", "forge", "history", "outcome", "requests", "scale", "wait",
 	"preview apply", "preview comment", "preview commit", "preview data", "preview isolation", "preview leftovers",
 	"preview login", "preview network", "preview reading", "preview sleep", "preview stacks", "preview state",
@@ -42,7 +43,7 @@ func (w *world) skipInOverlap() exemption {
 }
 
 func (w *world) skipUnlessPlaceable() exemption {
-	return skipIf(!w.canPlace(), "a node is drained or paused")
+	return skipIf(!w.canPlace(), "a node is drained, paused or lost")
 }
 
 func (o observation) skipUnlessAtRest(stack string) exemption {

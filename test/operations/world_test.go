@@ -26,8 +26,13 @@ type world struct {
 	checkedOut []string // the files that checkout wrote last
 
 	nodes []string // of production; the first ones are its managers
+	down  []string // workers without power that are still in the cluster, and not in nodes
 	sites *sites   // nil without a backup target
 	pace  pace
+
+	buckets       map[string]*bucket // by the name of their target
+	targets       map[string]bool    // those that the cluster has now
+	defaultTarget string
 
 	managers int
 	forge    *forge // nil if the repository is a local one
@@ -46,6 +51,7 @@ type world struct {
 	last        *command    // the last command that the user typed
 	overlap     *overlap    // nil unless another command runs during this step
 
+	advised  bool         // the command is the first that status offers for lost data
 	hurrying bool         // this step does not wait for the cluster
 	hurried  *observation // the last rest, if a step has not waited since
 
@@ -109,6 +115,7 @@ func newWorld(c cluster, dir, header string, p pace) *world {
 		specs: map[string][]string{}, reviews: map[string]*review{}, data: newData(), counts: map[string]int{},
 		zones: map[string]string{}, groups: map[string]string{}, checks: checkCounts{}, stoppedHealthy: map[string]bool{},
 		parents: map[string]string{}, outcomes: map[string]string{}, planned: map[string]stack{},
+		buckets: map[string]*bucket{}, targets: map[string]bool{},
 		withdrawn: map[string]bool{}, managers: managersOf(header), visitor: startVisitor(c, nil, nil),
 	}
 	w.nodes, w.local = parseHeader(header)
@@ -178,7 +185,9 @@ func (w *world) act(words []string) {
 	words = append(words, "", "")
 	verb, first, second := words[0], words[1], words[2]
 	words = words[:len(words)-2]
-	w.label = verb
+	if w.label = verb; first == "DBNODE" {
+		first = w.databaseNode()
+	}
 	switch verb {
 	case "edit":
 		w.edit(words[1:])
@@ -204,10 +213,11 @@ func (w *world) act(words []string) {
 		time.Sleep(6 * time.Second) // managers cache a tag for 5 s
 	case "outage":
 		w.outageStep(first == "on")
+	case "power-off":
+		w.powerOff(first)
+	case "power-on":
+		w.powerOn(first)
 	case "restart-daemon":
-		if first == "DBNODE" {
-			first = w.databaseNode()
-		}
 		w.restartDaemon(first, second)
 	case "rehearse", "lose-site", "restore", "return-site":
 		w.siteStep(verb, first)
@@ -421,6 +431,9 @@ func (w *world) quietPeriod(asBefore bool) time.Duration {
 	}
 	if w.maySeparate() {
 		wait = separationDelay + w.pace.calm
+	}
+	if slices.ContainsFunc(w.status.Problems, func(p api.Problem) bool { return p.Code == "failover-running" }) && !asBefore {
+		return w.pace.busy
 	}
 	for _, st := range w.status.Stacks {
 		switch {
