@@ -246,7 +246,7 @@ var problemScenarios = map[status.Code]problemScenario{
 	"volume-misplaced":   always(func(c *problemCluster) { c.db().Constraints = []string{"node.hostname==w2"} }),
 	"service-pinned": always(func(c *problemCluster) {
 		c.web().Constraints = []string{"node.hostname==removed"}
-		c.addTask("web", 3, "", swarm.TaskPending, time.Hour)
+		c.addTask("web", 3, "", swarm.TaskNew, time.Hour)
 	}),
 	"failover-running": always(func(c *problemCluster) {
 		c.keepStandby(0)
