@@ -111,6 +111,9 @@ expect_end() {
 	[ "${1##*"$newline"}" = "$end_of_dump" ] || fail "the dump is truncated; restore another backup"
 }
 
+# pause_jobs: a type whose server has scheduled jobs replaces this.
+pause_jobs() { connect; }
+
 # judge OUTPUT: prints the first row of a query's output, and fails if its first value is false.
 judge() {
 	row=${1%%"$newline"*}

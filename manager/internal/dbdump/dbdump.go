@@ -17,21 +17,42 @@ var (
 	postgres string
 	//go:embed mysql.sh
 	mysql string
+	//go:embed identity.sh
+	identity string
+	//go:embed postgres_identity.sh
+	postgresIdentity string
+	//go:embed mysql_identity.sh
+	mysqlIdentity string
+	//go:embed mysql_rename.awk
+	mysqlRename string
+	//go:embed mongodb_identity.sh
+	mongodbIdentity string
 	//go:embed redis.sh
 	redis string
 	//go:embed mongodb.sh
 	mongodb string
 )
 
-// scripts define the shell functions dump, restore and query.
-var scripts = map[swarm.DatabaseType]string{
-	swarm.Postgres: postgres, swarm.MySQL: mysql, swarm.MariaDB: mysql, swarm.Redis: redis, swarm.MongoDB: mongodb,
+// script returns the shell functions of a type, such as dump, restore and query.
+func script(kind swarm.DatabaseType) string {
+	switch kind {
+	case swarm.Postgres:
+		return common + identity + postgres + postgresIdentity
+	case swarm.MySQL, swarm.MariaDB:
+		return common + identity + mysql + mysqlIdentity + "rename_program=" + quote(mysqlRename) + "\n"
+	case swarm.MongoDB:
+		return common + identity + mongodb + mongodbIdentity
+	case swarm.Redis:
+		return common + redis
+	}
+	return common
 }
 
 // Resolve returns the policy with Command and Restore filled in from Type, and Verify.Command from
 // Verify.Query. A policy without a type is returned unchanged. Run the commands with Env.
 //
-// Restore deletes everything that the server holds. After it, the server must be restarted.
+// Restore deletes everything that the server holds, and gives the restored database the names and
+// passwords of the container's variables. After it, the server must be restarted.
 func Resolve(policy swarm.BackupPolicy) swarm.BackupPolicy {
 	if policy.Type == "" {
 		return policy
@@ -55,10 +76,20 @@ func Check(kind swarm.DatabaseType) []string {
 	return command(kind, "check")
 }
 
+// Client returns a command that runs the database's own client, logged in.
+func Client(kind swarm.DatabaseType) []string { return command(kind, "client") }
+
+// PauseJobs returns a command that waits until the server accepts connections, and then turns off its
+// scheduled jobs. They stay off after a restart, if the server can store the setting.
+func PauseJobs(kind swarm.DatabaseType) []string { return command(kind, "pause_jobs") }
+
+// ForeignEnv is the variable that tells a restore that its backup may be that of another stack.
+const ForeignEnv = "GITSWARM_FOREIGN=1"
+
 // VolumeEnv returns the variable that tells a restore where its volume is mounted.
 func VolumeEnv(paths []string) string { return "GITSWARM_VOLUME_PATHS=" + strings.Join(paths, "\n") }
 
 // command returns the command line that calls one function of a type's script.
 func command(kind swarm.DatabaseType, args ...string) []string {
-	return append([]string{"sh", "-c", common + scripts[kind] + `"$@"`, string(kind)}, args...)
+	return append([]string{"sh", "-c", script(kind) + `"$@"`, string(kind)}, args...)
 }

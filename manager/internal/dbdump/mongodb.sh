@@ -1,6 +1,6 @@
-# shellcheck shell=sh disable=SC2154 # common.sh precedes this file
+# shellcheck shell=sh disable=SC2154,SC2034 # common.sh precedes this file
 
-connect() {
+read_settings() {
 	shell=$(program mongosh mongo) || exit
 	GITSWARM_USER=$(setting MONGO_INITDB_ROOT_USERNAME) && GITSWARM_PASSWORD=$(setting MONGO_INITDB_ROOT_PASSWORD MONGODB_ROOT_PASSWORD) &&
 		GITSWARM_DATABASE=$(setting MONGO_INITDB_DATABASE MONGODB_DATABASE) || exit
@@ -9,6 +9,10 @@ connect() {
 		GITSWARM_USER=${GITSWARM_USER:-root}
 	fi
 	export GITSWARM_USER GITSWARM_PASSWORD GITSWARM_DATABASE
+}
+
+connect() {
+	read_settings
 	await ready
 }
 
@@ -23,16 +27,19 @@ ready() {
 	return 1
 }
 
+read_env="function env(name) { return typeof process == 'undefined' ? _getEnv(name) : process.env[name] }"
+login="$read_env
+	if (env('GITSWARM_USER') && !db.getSiblingDB('admin').auth(env('GITSWARM_USER'), env('GITSWARM_PASSWORD'))) quit(1);"
+
 # js CODE: runs the code in mongosh or the older mongo shell, and prints its last line of output.
 js() {
 	printed=$("$shell" --quiet --norc --host 127.0.0.1 --port "$port" --eval "
-		function env(name) { return typeof process == 'undefined' ? _getEnv(name) : process.env[name] }
+		$login
 		function run(database, command) {
 			var reply = db.getSiblingDB(database).runCommand(command);
 			if (!reply.ok) throw new Error(reply.errmsg);
 			return reply;
 		}
-		if (env('GITSWARM_USER') && !db.getSiblingDB('admin').auth(env('GITSWARM_USER'), env('GITSWARM_PASSWORD'))) quit(1);
 		$1" </dev/null) || fail "$printed"
 	printf %s "${printed##*"$newline"}"
 }
@@ -46,25 +53,32 @@ YAML
 }
 
 # The header names the member's address if the server is in a replica set. Only then is there an
-# oplog, which makes the dump consistent across collections.
+# oplog, which makes the dump consistent across collections. The database and the root user follow,
+# after tabs.
 dump() {
 	connect
 	member=$(js 'print(" " + (run("admin", {isMaster: 1}).me || ""))') || exit
 	member=${member# }
-	printf '%s\n' "gitswarm mongodb dump $member"
+	printf '%s\n' "gitswarm mongodb dump $member	$GITSWARM_DATABASE	$GITSWARM_USER"
 	tool mongodump ${member:+--oplog}
 }
 
 restore() {
 	expect_header 'gitswarm mongodb dump '
+	case $header in *'	'*'	'*)
+		source_user=${header##*'	'} header=${header%'	'*}
+		source_database=${header#*'	'} header=${header%%'	'*}
+		;;
+	esac
 	export GITSWARM_MEMBER="${header:-}"
 	connect
 	expect_volume "$(js 'print((run("admin", {getCmdLineOpts: 1}).parsed.storage || {}).dbPath || "/data/db")')"
 	become_primary
-	clear_server >/dev/null || exit
+	initial_databases=$(list_databases) && clear_server >/dev/null || exit
 	# Without --drop, an existing user is left as it is, so the password in the Compose file stays valid.
 	{ log=$(tool mongorestore --stopOnError --bypassDocumentValidation ${header:+--oplogReplay} 2>&1) && cat >/dev/null; } ||
 		fail "$(printf '%s\n' "$log" | sed '/document(s) restored successfully/d' | tail -n 1)"
+	adopt
 }
 
 # A replica set's configuration is not part of a dump, and an empty member accepts no writes.
@@ -107,4 +121,9 @@ query() {
 	if (result && result.toNumber) result = result.toNumber();
 	print(result === undefined ? 'null' : typeof result == 'object' ? JSON.stringify(result) : String(result))") || exit
 	judge "$output"
+}
+
+client() {
+	connect
+	exec "$shell" --quiet --host 127.0.0.1 --port "$port" --shell --eval "$login" "${GITSWARM_DATABASE:-test}"
 }

@@ -1,18 +1,25 @@
-# shellcheck shell=sh disable=SC2154 # common.sh precedes this file
+# shellcheck shell=sh disable=SC2154,SC2034 # common.sh precedes this file
 # MySQL and MariaDB. Only MySQL runs the SQL in /*!8xxxx */, and only MariaDB that in /*M! */.
 
-connect() {
+read_settings() {
 	client=$(program "$0" mariadb mysql) || exit
 	app_user=$(setting MARIADB_USER MYSQL_USER) && app_password=$(setting MARIADB_PASSWORD MYSQL_PASSWORD) &&
 		root_host=$(setting MARIADB_ROOT_HOST MYSQL_ROOT_HOST) && MYSQL_PWD=$(setting MARIADB_ROOT_PASSWORD MYSQL_ROOT_PASSWORD) || exit
 	root=$(setting MARIADB_ROOT_USER MYSQL_ROOT_USER) || exit # Bitnami
-	root=${root:-root} && user=$root
+	database=$(setting MARIADB_DATABASE MYSQL_DATABASE) || exit
+	root=${root:-root} && user=$root root_password=$MYSQL_PWD database_is_set=$database
+	[ -n "$app_password" ] || app_user='' # the entrypoint does not create it
+	root_is_unknown=${MARIADB_RANDOM_ROOT_PASSWORD-}${MYSQL_RANDOM_ROOT_PASSWORD-}${MARIADB_ROOT_PASSWORD_HASH-}${MARIADB_ROOT_PASSWORD_HASH_FILE-}
+	export MYSQL_PWD
+}
+
+connect() {
+	read_settings
 	# A random or hashed root password is not available to the container.
-	if [ -n "${MARIADB_RANDOM_ROOT_PASSWORD-}${MYSQL_RANDOM_ROOT_PASSWORD-}${MARIADB_ROOT_PASSWORD_HASH-}${MARIADB_ROOT_PASSWORD_HASH_FILE-}" ]; then
+	if [ -n "$root_is_unknown" ]; then
 		[ -n "$app_password" ] || fail "the root password is random or hashed, and there is no other account; set MYSQL_ROOT_PASSWORD, or MYSQL_USER and MYSQL_PASSWORD"
 		user=$app_user MYSQL_PWD=$app_password
 	fi
-	export MYSQL_PWD
 	await ready
 }
 
@@ -117,28 +124,37 @@ require_timestamp_range() {
 	printf '%s\n' "EXECUTE IMMEDIATE IF($probe = $range, 'DO 1', 'SIGNAL SQLSTATE ''45000'' SET MESSAGE_TEXT = ''$message''');"
 }
 
+# find_dumper sets dumper, and the options that depend on the server.
+find_dumper() {
+	dumper=mariadb-dump dump_options=--events
+	[ "${client##*/}" = mariadb ] || dumper=mysqldump
+	case $(sql -e 'SELECT 1 FROM information_schema.events' 2>&1) in *'ERROR 1577'*) dump_options=--skip-events ;; esac # scheduler disabled
+	case $("$dumper" --version) in *MariaDB*) ;; *) dump_options="$dump_options$newline--set-gtid-purged=OFF" ;; esac
+}
+
+# shellcheck disable=SC2086 # one option per line
+run_dumper() { run "$dumper" $dump_options "$@"; }
+
 dump() {
 	connect
-	dumper=mariadb-dump
-	[ "${client##*/}" = mariadb ] || dumper=mysqldump
+	find_dumper
 	names=$(sql -e "SELECT schema_name $databases") || exit
 	printf '%s\n' '-- gitswarm mysql dump' 'SET NAMES utf8mb4;'
+	record database "$database" && record user "$app_user"
 	if [ "$user" = "$root" ]; then
 		dump_accounts && grants=$(dump_grants) || exit
 		# A view is checked with the privileges of its definer, so grants come first if they can.
 		printf '%s\n' "$grants" | sed '/`\.`/d' && dump_table_grants || exit
 	fi
 	if [ -n "$names" ]; then
-		set -- --single-transaction --routines --events --hex-blob --no-tablespaces
-		case $("$dumper" --version) in *MariaDB*) ;; *) set -- "$@" --set-gtid-purged=OFF ;; esac
-		case $(sql -e 'SELECT 1 FROM information_schema.events' 2>&1) in *'ERROR 1577'*) set -- "$@" --skip-events ;; esac # scheduler disabled
+		set -- --single-transaction --routines --hex-blob --no-tablespaces
 		! supports --init-command || set -- "$@" --init-command='/*!80000 SET max_execution_time = 0 */'
 		if supports --dump-history && has_history; then
 			set -- "$@" --dump-history
 			require_timestamp_range || exit
 		fi
 		# shellcheck disable=SC2086 # one name per line
-		(set -f && IFS=$newline && run "$dumper" "$@" --databases -- $names) || exit
+		(set -f && IFS=$newline && run_dumper "$@" --databases -- $names) || exit
 	fi
 	if [ "$user" = "$root" ]; then
 		printf '%s\n' "$grants" | sed -n '/ ON [A-Z][A-Z ]* `.*`\.`/p' && dump_column_grants || exit # ON FUNCTION etc.
@@ -146,15 +162,25 @@ dump() {
 	printf '%s\n' "SELECT '$end_of_dump';"
 }
 
+scratch=gitswarm_restore
+
 restore() {
 	expect_header '-- gitswarm mysql dump'
+	read -r _ # SET NAMES, which the client does too
+	read_names
 	connect
 	expect_volume "$(sql -e 'SELECT @@datadir')"
-	clear_server || exit
+	case $next_line in
+	'' | 'DROP USER '* | 'CREATE ROLE '* | 'GRANT '*) feed=unlogged_dump ;;
+	*) feed=renamed_dump ;;
+	esac
+	[ "$user" = "$root" ] || unlogged=''
+	note_initial && clear_server || exit
 	[ "$user" != "$root" ] || configure_server || exit
-	output=$(pipe unlogged_dump load) || exit
+	output=$(pipe "$feed" load) || exit
 	expect_end "$output"
-	[ "$user" != "$root" ] || [ -z "$app_password" ] || keep_password
+	[ "$user" != "$root" ] || adopt || exit
+	expect_login
 }
 
 # These settings last until the restart. --hex-blob doubles the size of a row, strict mode rejects
@@ -164,19 +190,20 @@ configure_server() {
 		generate "SELECT 'SET GLOBAL event_scheduler = OFF;' FROM DUAL WHERE @@event_scheduler = 'ON'"
 }
 
-# clear_server removes what the entrypoint created, except for the account in MYSQL_USER.
+# clear_server removes what the entrypoint created. The account in MYSQL_USER stays if the dump has none.
 clear_server() {
 	generate "SELECT CONCAT('SET foreign_key_checks = 0; DROP DATABASE \`', REPLACE(schema_name, '\`', '\`\`'), '\`;') $databases" || return
 	[ "$user" = "$root" ] || return 0
+	kept=''
+	[ "$feed" != renamed_dump ] || kept=$app_user
 	generate "SELECT CONCAT(/*M! IF(is_role = 'Y', 'DROP ROLE ', */ 'DROP USER ' /*M! ) */, $account, ';')
-		$(accounts) AND User NOT IN ('PUBLIC', $(literal "$app_user"))"
+		$(accounts) AND User NOT IN ('PUBLIC', $(literal "$kept"))"
 }
 
 # The binary log would double the disk usage.
-unlogged_dump() {
-	[ "$user" != "$root" ] || echo 'SET sql_log_bin = 0;'
-	cat
-}
+unlogged='SET sql_log_bin = 0;'
+
+unlogged_dump() { printf '%s\n' "$unlogged" && rest_of_dump; }
 
 # The MariaDB client prints the failed statement, which can contain data and password hashes.
 load() {
@@ -184,18 +211,19 @@ load() {
 	fail "$(printf '%s\n' "$errors" | tail -n 1)"
 }
 
-# keep_password makes the password in the Compose file valid again.
-keep_password() {
-	statements=$(sql <<SQL
-SELECT CONCAT('ALTER USER ', $account, ' IDENTIFIED BY ', QUOTE($(literal "$app_password")), ';') FROM mysql.user WHERE User = $(literal "$app_user")
-SQL
-	) || return
-	printf '%s\n' "$statements" | load
-}
-
 query() {
 	connect
-	database=$(setting MARIADB_DATABASE MYSQL_DATABASE) || exit
 	output=$(batch ${database:+"--database=$database"} -e "$1") || exit
 	judge "$output"
+}
+
+client() {
+	connect
+	run "$client" ${database:+"--database=$database"}
+}
+
+# Only MySQL can store the setting, but MariaDB's scheduler is off by default.
+pause_jobs() {
+	connect
+	[ "$user" != "$root" ] || generate "SELECT 'SET /*M! GLOBAL */ /*!80000 PERSIST */ event_scheduler = OFF;' FROM DUAL WHERE @@event_scheduler <> 'DISABLED'"
 }

@@ -1,7 +1,6 @@
-# shellcheck shell=sh disable=SC2154 # common.sh precedes this file
+# shellcheck shell=sh disable=SC2154,SC2034 # common.sh precedes this file
 
-connect() {
-	program pg_dumpall >/dev/null
+read_settings() {
 	PGUSER=$(setting POSTGRES_USER PGUSER) && password=$(setting POSTGRES_PASSWORD PGPASSWORD) && database=$(setting POSTGRES_DB) || exit
 	data=${PGDATA:-/var/lib/postgresql/data} app_user='' app_password=''
 	if [ -n "${BITNAMI_APP_NAME-}" ] || [ -z "$password" ]; then use_bitnami_settings; fi
@@ -9,6 +8,12 @@ connect() {
 	unset PGHOST PGHOSTADDR PGSERVICE
 	export PGUSER="${PGUSER:-postgres}" PGPASSWORD="$password" PGDATABASE=postgres
 	export PGOPTIONS="${PGOPTIONS-} -c role=none" # a database's default role would replace the superuser
+	admin=$PGUSER database_is_set=$database database=${database:-$PGUSER}
+}
+
+connect() {
+	program pg_dumpall >/dev/null
+	read_settings
 	await ready
 	# Without a password of its own, Bitnami's superuser usually cannot log in.
 	[ -z "$app_user" ] || [ -n "$password" ] || sql -c 'SELECT 1' >/dev/null 2>&1 || use_app_user
@@ -86,6 +91,7 @@ dump() {
 	connect
 	if is_app_user; then
 		printf '%s\n' '-- gitswarm postgres dump of owned databases'
+		record database "$database"
 		each_database "datdba = (SELECT oid FROM pg_roles WHERE rolname = current_user) AND datname <> 'postgres'" \
 			pg_dump --no-password --create --no-owner --no-tablespaces || exit
 		printf '%s\n' "\\echo '$end_of_dump'"
@@ -96,6 +102,7 @@ dump() {
 	closed=$(sql -c 'SELECT quote_ident(datname) FROM pg_database WHERE NOT datallowconn AND NOT datistemplate LIMIT 1') || exit
 	[ -z "$closed" ] || fail "database $closed refuses connections, so it cannot be dumped; drop it, or run ALTER DATABASE $closed ALLOW_CONNECTIONS true"
 	printf '%s\n' '-- gitswarm postgres dump' '\connect postgres'
+	record database "$database"
 	pipe dump_cluster make_roles_portable || exit
 	printf '%s\n' "\\echo '$end_of_dump'"
 }
@@ -121,11 +128,17 @@ make_roles_portable() {
 # A restore works from a database of its own, because it replaces all others.
 scratch=gitswarm_restore
 
+# The dump applies a database's settings before it creates the tables. Notices would hide an error.
+restore_options='-c default_transaction_read_only=off -c statement_timeout=0 -c client_min_messages=error'
+
+same_superuser='gitswarm: same superuser'
+
 restore() {
 	expect_header '-- gitswarm postgres dump'
+	[ -n "$header" ] || read -r _ # \connect postgres
+	read_names
 	connect
-	# The dump applies a database's settings before it creates the tables. Notices would hide an error.
-	export PGOPTIONS="${PGOPTIONS-} -c default_transaction_read_only=off -c statement_timeout=0 -c client_min_messages=error"
+	export PGOPTIONS="${PGOPTIONS-} $restore_options"
 	if [ -n "$header" ]; then
 		restore_owned_databases
 		return
@@ -135,28 +148,30 @@ restore() {
 	PGDATABASE=$scratch
 	expect_volume "$(sql -c 'SHOW data_directory')"
 	superuser=$(sql -c 'SELECT quote_ident(current_user)') || exit
-	clear_cluster || exit
+	note_initial && clear_cluster || exit
 
 	# Scheduled jobs, such as those of pg_cron, must not write to partly restored data. TimescaleDB
 	# rejects parts of its own dump unless it is told about the restore.
 	sql -c 'ALTER ROLE ALL SET default_transaction_read_only = on' -c 'ALTER ROLE ALL SET timescaledb.restoring = on' || exit
 	output=$(PGOPTIONS="$PGOPTIONS -c timescaledb.restoring=on" && pipe adapt_preamble load) || exit
 	expect_end "$output"
+	adopt_database && adopt_logins "$(matching "$same_superuser" contains "$output")" || exit
 	sql -c 'ALTER ROLE ALL RESET default_transaction_read_only' -c 'ALTER ROLE ALL RESET timescaledb.restoring' || exit
-	[ -z "$app_password" ] || [ -z "$app_user" ] || keep_app_password || exit
-	sql --dbname postgres -c "DROP DATABASE $scratch$(force)" && PGDATABASE=postgres && each_database true finish_timescaledb
+	sql --dbname postgres -c "DROP DATABASE $scratch$(force)" && PGDATABASE=postgres && each_database true finish_timescaledb && expect_login
 }
 
 restore_owned_databases() {
 	[ -n "$app_user" ] || fail "the backup has only the databases of one user; set POSTGRESQL_USERNAME and POSTGRESQL_PASSWORD on the service"
 	use_app_user
 	expect_volume "$data"
+	note_initial || exit
 	sql <<SQL || exit
 SELECT format('DROP DATABASE %I$(force)', datname) FROM pg_database
 	WHERE datdba = (SELECT oid FROM pg_roles WHERE rolname = current_user) AND datname <> 'postgres' \\gexec
 SQL
-	output=$(load) || exit
+	output=$(pipe rest_of_dump load) || exit
 	expect_end "$output"
+	adopt_database && expect_login
 }
 
 # force: prints the option of DROP DATABASE that ends other sessions, if the server has it.
@@ -182,27 +197,24 @@ SQL
 # scratch database, and omits the superuser's old password, so that the one in the Compose file stays
 # valid. Before version 11, a dump does not recreate postgres and template1.
 adapt_preamble() {
-	read -r _ # \connect postgres
-	open='ALTER DATABASE postgres ALLOW_CONNECTIONS true; ALTER DATABASE template1 ALLOW_CONNECTIONS true;'
+	printf '%s\n' "$next_line"
+	report='' open='ALTER DATABASE postgres ALLOW_CONNECTIONS true; ALTER DATABASE template1 ALLOW_CONNECTIONS true;'
 	while IFS= read -r line; do
 		case $line in
-		"ALTER ROLE $superuser WITH "*';') [ -z "$password" ] || continue ;;
+		"ALTER ROLE $superuser WITH SUPERUSER "*' LOGIN '*';')
+			report="\\echo '$same_superuser'" # psql refuses the command until the next database
+			[ -z "$password$foreign" ] || continue
+			;;
+		"ALTER ROLE $superuser WITH "*';') continue ;;
 		'DROP DATABASE '*'template1;') open='' ;;
 		'\connect '*)
-			printf '%s\n' "$open" "$line" || return
+			printf '%s\n' "$open" "$report" "$line" || return
 			break
 			;;
 		esac
 		printf '%s\n' "$line" || return
 	done
 	cat
-}
-
-keep_app_password() {
-	GITSWARM_PASSWORD=$app_password sql --set VERBOSITY=terse --set user="$app_user" <<'SQL'
-\set password `printf %s "$GITSWARM_PASSWORD"`
-SELECT format('ALTER ROLE %I PASSWORD %L', rolname, :'password') FROM pg_roles WHERE rolname = :'user' \gexec
-SQL
 }
 
 # timescaledb_post_restore repairs foreign keys and rejects the catalog of another version. The image
@@ -218,19 +230,42 @@ SELECT format($do$DO $$ BEGIN PERFORM %s.timescaledb_post_restore();
 SQL
 }
 
-load() { pipe keep_search_path run_dump; }
+load() { pipe adapt_schemas run_dump; }
 
 run_dump() { sql --set VERBOSITY=terse --output /dev/null; }
 
+# adapt_schemas edits two statements that precede a database's rows. No row is in either range, because
+# COPY doubles backslashes.
+#
 # pg_dump empties search_path, which breaks functions that rely on it when an index, a constraint or a
-# materialized view calls them. No row of data is in the range, because COPY doubles backslashes.
-keep_search_path() {
+# materialized view calls them. pg_cron can be created only in the database that cron.database_name
+# names, so a database that will be renamed has that name for one transaction.
+adapt_schemas() {
 	call="SELECT pg_catalog.set_config('search_path',"
-	LC_ALL=C sed "/^\\\\connect /,/^$call/s/^$call '', false);\$/$call 'pg_catalog, ' || current_setting('search_path'), false);/"
+	cron="current_setting('cron.database_name', true)"
+	own="current_setting('gitswarm.database')"
+	borrow="BEGIN; SELECT set_config('gitswarm.database', current_database(), true);"
+	borrow="$borrow UPDATE pg_database SET datname = $cron WHERE datname = $own AND $cron NOT IN (SELECT datname FROM pg_database);"
+	give_back="UPDATE pg_database SET datname = $own WHERE datname = current_database() AND datname <> $own; COMMIT;"
+	LC_ALL=C sed -e "/^\\\\connect /,/^$call/s/^$call '', false);\$/$call 'pg_catalog, ' || current_setting('search_path'), false);/" \
+		-e "/^\\\\connect /,/^COPY /s/^CREATE EXTENSION IF NOT EXISTS pg_cron WITH SCHEMA [a-z_]*;\$/$borrow & $give_back/"
 }
 
 query() {
 	connect
-	output=$(PGDATABASE=${database:-$PGUSER} sql --set VERBOSITY=terse --field-separator '	' --pset null=NULL -c "$1") || exit
+	output=$(PGDATABASE=$database sql --set VERBOSITY=terse --field-separator '	' --pset null=NULL -c "$1") || exit
 	judge "$output"
+}
+
+client() {
+	connect
+	[ -z "$app_user" ] || use_app_user
+	PGDATABASE=$database exec psql
+}
+
+pause_jobs() {
+	connect
+	is_app_user || sql --output /dev/null <<'SQL'
+SELECT 'ALTER SYSTEM SET cron.launch_active_jobs = off', 'SELECT pg_reload_conf()' FROM pg_settings WHERE name = 'cron.launch_active_jobs' \gexec
+SQL
 }

@@ -127,3 +127,8 @@ query() {
 	esac
 	judge "$output"
 }
+
+client() {
+	connect
+	cli
+}

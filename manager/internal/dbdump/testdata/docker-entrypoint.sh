@@ -51,7 +51,7 @@ mongodb_init() {
 		code+="; db.getSiblingDB('admin').createUser({user: '$MONGO_INITDB_ROOT_USERNAME', roles: ['root'],
 			pwd: '$(sed "s/[\\\\']/\\\\&/g" "$MONGO_INITDB_ROOT_PASSWORD_FILE")'})"
 	fi
-	"$shell" --quiet shop --eval "sleep(2000); $code"
+	"$shell" --quiet "$MONGO_INITDB_DATABASE" --eval "sleep(2000); $code"
 	mongod --dbpath . --shutdown
 }
 
