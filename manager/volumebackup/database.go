@@ -3,6 +3,7 @@ package volumebackup
 import (
 	"context"
 	"fmt"
+	"io"
 	"slices"
 
 	"github.com/gitswarm/gitswarm/internal/security/secretspec"
@@ -33,6 +34,51 @@ func (t *term) databaseEnv(ctx context.Context, kind swarm.DatabaseType, spec sw
 	}
 	spec, err := t.unsealed(ctx, spec)
 	return dbdump.Env(kind, spec), err
+}
+
+// foreign reports whether a job's data may come from another stack, which has its own names and passwords.
+func (t *term) foreign(job *restoreJob) bool {
+	return job.Staging.Source != "" && t.Store.View().VolumeOwner(job.Staging.Source) != job.Service.Stack()
+}
+
+// restoreEnv returns the variables that tell a built-in command about the restore.
+func (t *term) restoreEnv(job *restoreJob) []string {
+	var paths []string
+	for _, mount := range job.service.Task.Mounts {
+		if job.restores(&mount) {
+			paths = append(paths, mount.Target)
+		}
+	}
+	if t.foreign(job) {
+		return []string{dbdump.VolumeEnv(paths), dbdump.ForeignEnv}
+	}
+	return []string{dbdump.VolumeEnv(paths)}
+}
+
+// adoptFiles gives the staged files of another stack's database the names and passwords of the
+// destination. Other files stay as they are.
+func (t *term) adoptFiles(ctx context.Context, job *restoreJob) error {
+	spec, err := t.unsealed(ctx, job.service.Task)
+	if err != nil {
+		return environmentError{err}
+	}
+	findOwner, adopt := dbdump.AdoptFiles(dbdump.Detect(job.service), spec)
+	if adopt == nil {
+		return nil
+	}
+	task, err := t.startCommandHost(ctx, job)
+	owner := lastLine{limit: 100}
+	if err == nil {
+		err = t.command(ctx, swarm.ExecRequest{Task: task, Args: findOwner, Env: t.restoreEnv(job)}, nil, &owner)
+	}
+	if err == nil && owner.String() != "" {
+		err = t.command(ctx, swarm.ExecRequest{Task: task, Args: adopt, Env: t.restoreEnv(job), User: owner.String()}, nil, io.Discard)
+	}
+	if err != nil {
+		return fmt.Errorf("the files could not be given the database name and passwords of %s (--skip-verify keeps those of the source): %w", job.Service, err)
+	}
+	_, err = t.stopTask(ctx, task)
+	return err
 }
 
 // dumpWarning returns what a built-in dump leaves out. The dump is better than none, so a check

@@ -57,6 +57,7 @@ func (t *term) stage(ctx context.Context, job *restoreJob) error {
 		run    func(context.Context, *restoreJob) error
 	}{
 		{swarm.RestorePreparing, true, t.prepare},
+		{swarm.RestorePreparing, job.backup.Files && !job.Staging.SkipVerify && t.foreign(job), t.adoptFiles},
 		{swarm.RestoreHolding, !drill, t.stopVolume},
 		{swarm.RestoreLoading, !job.backup.Files, t.load},
 		{swarm.RestoreLoading, job.directories != nil, t.completeStaged},
@@ -234,15 +235,9 @@ func (t *term) load(ctx context.Context, job *restoreJob) error {
 	if err != nil {
 		return fmt.Errorf("the service did not start on an empty volume: %w", startError{err})
 	}
-	var paths []string
-	for _, mount := range job.service.Task.Mounts {
-		if job.restores(&mount) {
-			paths = append(paths, mount.Target)
-		}
-	}
 	request := swarm.ExecRequest{Task: task, Args: policy.Restore, Env: env, ReadsAll: true}
 	if policy.Type != "" {
-		request.Env = append(request.Env, dbdump.VolumeEnv(paths))
+		request.Env = append(request.Env, t.restoreEnv(job)...)
 	}
 	if err := t.pipeBackup(ctx, job.backup, func(input io.ReadCloser) error { return t.command(ctx, request, input, io.Discard) }); err != nil {
 		return fmt.Errorf("the restore command failed: %w", err)

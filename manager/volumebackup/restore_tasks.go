@@ -66,6 +66,13 @@ func (t *term) startTask(ctx context.Context, job *restoreJob, settle time.Durat
 	})
 }
 
+// startCommandHost starts a task on the staged copy that only hosts commands.
+func (t *term) startCommandHost(ctx context.Context, job *restoreJob) (swarm.TaskID, error) {
+	idle := *job
+	idle.exits = true
+	return t.startTask(ctx, &idle, 0)
+}
+
 // exitError describes the unexpected end of a task.
 func exitError(id swarm.TaskID, status swarm.TaskStatus) error {
 	cause := errors.New(cmp.Or(status.Summary(), "it was stopped"))
