@@ -23,7 +23,7 @@ func TestLostVolumeShowsItsCopyAndTheWaysOut(t *testing.T) {
 		v.waitFor(".problems:not(:has(.details, .danger)) .action", "Recover volume")
 		v.click("Details of shop/data")
 		v.waitText("Fail over to the standby copy on m1, which is 3h old")
-		v.waitText("gitswarm volume failover shop/data")
+		v.waitText("gitswarm volume restore shop/data standby")
 		if title == "shop" {
 			v.do(chromedp.Click(chromedp.CSS(`.tabs a[href$="/volumes"]`)))
 			v.waitText("3h ago on m1")

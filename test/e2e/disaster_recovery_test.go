@@ -223,7 +223,7 @@ func (r *recovery) loseVolume() {
 	must(r.t, r.w2.Wipe())
 	r.waitForOutput(r.m1, "gitswarm status", r.substitute("volume shop/data is on w2, which is down"))
 	expect(r.t, "the volumes", r.on(r.m1, 0, "volume", "ls"), "shop/data")
-	r.runNext(r.m1, lost, "gitswarm backup ls", 0)
+	r.runNext(r.m1, lost, "gitswarm volume inspect", 0)
 	r.runNext(r.m1, lost, "gitswarm volume restore", 1) // no backups were configured
 	r.runNext(r.m1, lost, "gitswarm volume abandon", 0)
 	r.expectAllReplicas(r.m1, r.m2, r.m3, r.w1)

@@ -48,7 +48,7 @@ volumes: {data: {}}
 		plan, _ = survivor.Run(t.Context(), "volume", "failover", "shop/data", "--dry-run")
 		return strings.Contains(plan, "LOST")
 	})
-	expect(t, "the failover's plan", plan, "newer than the standby copy", "`gitswarm volume restore shop/data`")
+	expect(t, "the failover's plan", plan, "newer than the standby copy", "`gitswarm volume restore shop/data 20")
 	expect(t, "stop", c.on(survivor, 0, "stop", "shop", "--wait"), lost.Name+" is down, so its containers may run")
 	lost.Resume()
 }
