@@ -160,11 +160,11 @@ func (l *Lab) PushSoftware(ctx context.Context, names ...string) error {
 }
 
 // pushSoftware pushes the named images, or those of the guestbook if names is empty. The image postgres18
-// has the directory layout of PostgreSQL 18, and the same programs as postgres.
+// has the directory layout of PostgreSQL 18, and the same programs as postgres. It and mariadb are pushed only by name.
 func pushSoftware(ctx context.Context, registry string, transport http.RoundTripper, names ...string) error {
 	images := applicationImages()
 	if len(names) > 0 {
-		images = append(images, postgresImage("postgres18", "/var/lib/postgresql", "/var/lib/postgresql/18/docker"))
+		images = append(images, postgresImage("postgres18", "/var/lib/postgresql", "/var/lib/postgresql/18/docker"), mariadbImage())
 	}
 	for _, program := range images {
 		if len(names) > 0 && !slices.Contains(names, program.name) {

@@ -50,7 +50,11 @@ func webApplicationImages() []image {
 			User:         "git",
 			ExposedPorts: map[string]struct{}{"3000/tcp": {}},
 		},
-	}, {
+	}, mariadbImage()}
+}
+
+func mariadbImage() image {
+	return image{
 		name:     "mariadb",
 		packages: []string{"mariadb-server", "grep", "findutils", "hostname"},
 		setup:    "install -d -o 999 -g 999 /var/lib/mysql /run/mysqld",
@@ -63,7 +67,7 @@ func webApplicationImages() []image {
 			Volumes:      map[string]struct{}{"/var/lib/mysql": {}},
 			ExposedPorts: map[string]struct{}{"3306/tcp": {}},
 		},
-	}}
+	}
 }
 
 // PushWebApplications pushes wordpress, mediawiki, gitea and mariadb with the tag "debian". Gitea must have been
