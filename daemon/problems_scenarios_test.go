@@ -244,6 +244,11 @@ var problemScenarios = map[status.Code]problemScenario{
 	"volume-faulty":      always(func(c *problemCluster) { c.Volumes[0].Fault = swarm.VolumeMissing }),
 	"volume-unavailable": always(func(c *problemCluster) { c.Volumes[0].Node = "removed" }),
 	"volume-misplaced":   always(func(c *problemCluster) { c.db().Constraints = []string{"node.hostname==w2"} }),
+	"host-directory-unavailable": always(func(c *problemCluster) {
+		c.lose(3).Availability = swarm.NodeDrained
+		task := c.addTask("db", 1, "w2", swarm.TaskRejected, time.Hour)
+		task.DataNode, task.Status = "w3", swarm.TaskStatus{State: swarm.TaskRejected, Cause: swarm.CauseEnvironment}
+	}),
 	"service-pinned": always(func(c *problemCluster) {
 		c.web().Constraints = []string{"node.hostname==removed"}
 		c.addTask("web", 3, "", swarm.TaskNew, time.Hour)

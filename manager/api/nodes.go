@@ -246,7 +246,7 @@ func (s *Server) removeNode(ctx context.Context, in *struct {
 	var warnings []string
 	done, err := s.onNode(in.Node, "removed %s from the cluster and revoked its certificate", func(node swarm.NodeID) error {
 		snap := s.snapshot(ctx)
-		warnings = snap.RemovalWarnings(node)
+		warnings = append(snap.RemovalWarnings(node), snap.HostDirectoryWarnings(node, records(s.View()).HostDirectories())...)
 		err := s.Nodes.RemoveNode(ctx, node, in.Force, access.By(ctx))
 		if volumes := snap.VolumesOn(node); errors.Is(err, control.ErrNodeIsUp) && len(volumes) > 0 {
 			return strandsVolumes("node "+snap.Hostname(node)+" is not down, and", node, volumes, "gitswarm node rm --force "+string(node))

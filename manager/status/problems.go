@@ -93,6 +93,7 @@ func (s Snapshot) problems(stacks []Stack) []Problem {
 		s.imageUpdateProblems(),
 		s.volumeProblems(),
 		s.lostVolumeProblems(),
+		s.lostDirectoryProblems(),
 		s.constraintProblems(),
 		s.dataProblems(),
 		s.recoveryProblems(),

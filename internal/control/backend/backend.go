@@ -10,6 +10,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/internal/previewenv"
 	"github.com/gitswarm/gitswarm/internal/site/recovery"
 	"github.com/gitswarm/gitswarm/internal/usage"
@@ -26,6 +27,7 @@ type View interface {
 	ClusterImages() []swarm.ClusterImage
 	BackupTargets() []swarm.BackupTarget
 	StateBackups() []swarm.StateBackup
+	HostDirectories() hostdir.Claims
 	VolumeNames() []swarm.VolumeName // of volumes that were renamed or handed over
 }
 

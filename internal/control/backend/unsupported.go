@@ -10,6 +10,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/internal/previewenv"
 	"github.com/gitswarm/gitswarm/internal/site/recovery"
 	"github.com/gitswarm/gitswarm/internal/usage"
@@ -202,6 +203,7 @@ func (EmptyView) Builds() []swarm.Build               { return nil }
 func (EmptyView) ClusterImages() []swarm.ClusterImage { return nil }
 func (EmptyView) BackupTargets() []swarm.BackupTarget { return nil }
 func (EmptyView) StateBackups() []swarm.StateBackup   { return nil }
+func (EmptyView) HostDirectories() hostdir.Claims     { return nil }
 func (EmptyView) VolumeNames() []swarm.VolumeName     { return nil }
 
 func (EmptyView) PreviewRecord(swarm.SourceID, string) (previewenv.Record, bool) {

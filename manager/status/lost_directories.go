@@ -1,0 +1,79 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/gitswarm/gitswarm/internal/hostdir"
+	"github.com/gitswarm/gitswarm/internal/util/shellwords"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+var codeHostDirectoryUnavailable = define(Definition{
+	Code: "host-directory-unavailable", Kind: "DOWN", Severity: Critical,
+	Meaning: "A service's data is in a host directory on a node that is down.",
+	Remedy:  "Bring the node back, copy the files to another node, or give them up with `gitswarm volume abandon PATH`.",
+})
+
+// lostDirectoryProblems reports the services that other nodes refuse to start, because their files are in a host
+// directory on a node that is down.
+func (s Snapshot) lostDirectoryProblems() (found []Problem) {
+	for _, r := range s.Stacks {
+		refused := map[swarm.ServiceID]swarm.Task{}
+		for _, t := range s.Tasks[r.Name] {
+			if s.lacksDirectory(t) && !t.Created.Before(refused[t.Service].Created) {
+				refused[t.Service] = t
+			}
+		}
+		for _, id := range slices.Sorted(maps.Keys(refused)) {
+			content, _ := s.ContentOf(Target(r))
+			service, _ := content.Service(id.Name())
+			replicas, _ := r.ReplicasOf(&service)
+			superseded := func(t swarm.Task) bool {
+				gotPast := t.DataNode != refused[id].DataNode || !t.Status.Started.IsZero()
+				return t.Service == id && t.Run == nil && t.Created.After(refused[id].Created) && gotPast
+			}
+			if wanted := replicas > 0 && !r.IsStopped() && !r.Removing; wanted && !slices.ContainsFunc(s.Tasks[r.Name], superseded) {
+				found = append(found, s.lostDirectoryProblem(service, refused[id]))
+			}
+		}
+	}
+	return found
+}
+
+// lacksDirectory reports whether a task could not start away from the node that has its host directories, which is down.
+func (s Snapshot) lacksDirectory(t swarm.Task) bool {
+	refused := !t.Status.State.Live() && t.Status.Cause == swarm.CauseEnvironment && t.Status.Started.IsZero()
+	unplaced := t.Status.State.Live() && t.Node == "" && t.Status.Message != ""
+	return t.DataNode != "" && t.Node != t.DataNode && (refused || unplaced) && s.NodeState(t.DataNode) == swarm.NodeDown
+}
+
+func (s Snapshot) lostDirectoryProblem(service swarm.Service, task swarm.Task) Problem {
+	var paths, commands []string
+	for _, mount := range service.DataDirectories() {
+		paths = append(paths, hostdir.Path(mount))
+		commands = append(commands, fmt.Sprintf("gitswarm volume abandon %s --node %s", shellwords.Quote(hostdir.Path(mount)), s.nodeArgument(task.DataNode)))
+	}
+	where := cmp.Or(strings.Join(paths, " and "), "a host directory")
+	return Problem{
+		Code: codeHostDirectoryUnavailable, Subject: string(task.Service.Stack()), Service: task.Service,
+		Text:  fmt.Sprintf("%s cannot start: its data is in %s on %s", service.Name, where, s.describeLost(task.DataNode)),
+		Since: s.node(task.DataNode).Since, Cause: s.lostNodeCause(task.DataNode),
+		Advice: &Advice{append(s.waitOptions(task.DataNode),
+			Option{Kind: "restore", Text: "Copy your own backup of the files to the same path on another node, and the service starts by itself"},
+			Option{"release", "As a last resort, start with an EMPTY directory", strings.Join(commands, " && ")},
+		)},
+	}
+}
+
+// HostDirectoryWarnings lists the host directories with data that the cluster forgets when their node is removed.
+func (s Snapshot) HostDirectoryWarnings(node swarm.NodeID, claims hostdir.Claims) (warnings []string) {
+	for _, c := range claims.Where(func(c hostdir.Claim) bool { return c.Node == node && c.HasData() }) {
+		warnings = append(warnings, fmt.Sprintf("the files of %s were in %s on %s; on another node, it starts without them",
+			c.Service, c.Path, s.Hostname(node)))
+	}
+	return slices.Compact(slices.Sorted(slices.Values(warnings)))
+}
