@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/cli/internal/attach"
 	"github.com/gitswarm/gitswarm/internal/cli/internal/console"
 	"github.com/gitswarm/gitswarm/internal/control"
 )
@@ -18,7 +19,7 @@ import (
 const exitTimeout = 124
 
 type runFlags struct {
-	execFlags
+	attach.Flags
 	entrypoint string
 	detach     bool
 	timeout    time.Duration
@@ -47,12 +48,12 @@ func runCommand(a *cli.App) *cobra.Command {
 			if len(command) > 0 && command[0] == "--" {
 				command = command[1:]
 			}
-			for i, name := range flags.env {
+			for i, name := range flags.Env {
 				if value, set := os.LookupEnv(name); set {
-					flags.env[i] += "=" + value
+					flags.Env[i] += "=" + value
 				}
 			}
-			request := control.RunRequest{Service: args[0], Args: command, Env: flags.env, User: flags.user, WorkingDir: flags.dir}
+			request := control.RunRequest{Service: args[0], Args: command, Env: flags.Env, User: flags.User, WorkingDir: flags.Dir}
 			if cmd.Flags().Changed("entrypoint") {
 				request.Entrypoint = []string{flags.entrypoint}
 			}
@@ -63,7 +64,7 @@ func runCommand(a *cli.App) *cobra.Command {
 		},
 	}
 	cmd.Flags().SetInterspersed(false)
-	flags.add(cmd)
+	flags.Add(cmd)
 	cmd.Flags().StringVar(&flags.entrypoint, "entrypoint", "", "override the entrypoint; \"\" clears it")
 	cmd.Flags().BoolVarP(&flags.detach, "detach", "d", false, "run the command in the background and print its task ID")
 	cmd.Flags().Bool("rm", false, "accepted for compatibility with Docker; the container is always removed")
@@ -72,7 +73,7 @@ func runCommand(a *cli.App) *cobra.Command {
 }
 
 func runDetached(ctx context.Context, a *cli.App, request control.RunRequest, flags runFlags) error {
-	if flags.stdin || flags.tty {
+	if flags.Stdin || flags.TTY {
 		return errors.New("--detach cannot be combined with --interactive or --tty")
 	}
 	if flags.timeout != 0 && flags.timeout < time.Second {
@@ -95,19 +96,15 @@ func runAttached(ctx context.Context, a *cli.App, request control.RunRequest, fl
 	if err != nil {
 		return err
 	}
-	interactive := cli.IsTerminal(a.Stdin) && cli.IsTerminal(a.Stdout)
-	request.TTY, request.Stdin = (flags.tty || interactive) && !flags.noTTY, flags.attachesStdin(a)
-	if request.TTY {
-		request.Rows, request.Cols = console.Size(a.Stdout)
-	}
-	defer flags.warnIfUnread(a, request.Stdin)()
+	request.TTY, request.Stdin, request.Rows, request.Cols = flags.Streams(a)
+	defer flags.WarnIfUnread(a, request.Stdin)()
 	runCtx := ctx
 	if flags.timeout > 0 {
 		var cancel context.CancelFunc
 		runCtx, cancel = context.WithTimeout(ctx, flags.timeout)
 		defer cancel()
 	}
-	err = converse(runCtx, a, client, "/v1/run", request, request.TTY, request.Stdin)
+	err = attach.Run(runCtx, a, client, "/v1/run", request, request.TTY, request.Stdin)
 	if ctx.Err() == nil && runCtx.Err() != nil {
 		return &cli.ExitError{Code: exitTimeout, Err: fmt.Errorf("the command timed out after %s", flags.timeout)}
 	}

@@ -1,4 +1,4 @@
-package stack
+package attach
 
 import (
 	"fmt"
@@ -11,16 +11,16 @@ import (
 // attachesStdin reports whether the command gets standard input. Without a flag, a pipe or file is not
 // read: it may belong to a `while read` loop, or hold the rest of a script. With -T, a terminal is
 // read only in an interactive session, because reading it would stop a background job.
-func (f *execFlags) attachesStdin(a *cli.App) bool {
+func (f *Flags) attachesStdin(a *cli.App) bool {
 	if cli.IsTerminal(a.Stdin) {
-		return f.stdin || cli.IsTerminal(a.Stdout)
+		return f.Stdin || cli.IsTerminal(a.Stdout)
 	}
-	return f.stdin || f.noTTY && !f.given("interactive")
+	return f.Stdin || f.noTTY && !f.given("interactive")
 }
 
-// warnIfUnread warns about input that the command does not get, unless the user asked for that. Call
+// WarnIfUnread warns about input that the command does not get, unless the user asked for that. Call
 // the result after the command, for input that arrives late.
-func (f *execFlags) warnIfUnread(a *cli.App, attached bool) (again func()) {
+func (f *Flags) WarnIfUnread(a *cli.App, attached bool) (again func()) {
 	settled := attached || f.given("interactive")
 	again = func() {
 		if !settled && console.HasInput(a.Stdin) {
