@@ -23,6 +23,7 @@ var (
 		containerHost
 		volumeStore
 		volumeCopies
+		asideReader
 		imageStore
 		blobStore
 		leaseEnforcer
@@ -44,6 +45,7 @@ type extendedRuntime struct {
 	images imageStore
 	blobs  blobStore
 	leases leaseEnforcer
+	aside  asideReader
 }
 
 func extendRuntime(r Runtime) extendedRuntime {
@@ -51,6 +53,7 @@ func extendRuntime(r Runtime) extendedRuntime {
 	return extendedRuntime{
 		extend[containerExtras](r, m), extend[directoryStore](r, m), extend[containerHost](r, m), extend[volumeStore](r, m),
 		extend[volumeCopies](r, nil), extend[imageStore](r, nil), extend[blobStore](r, nil), extend[leaseEnforcer](r, nil),
+		extend[asideReader](r, nil),
 	}
 }
 

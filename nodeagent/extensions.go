@@ -66,6 +66,12 @@ type volumeStore interface {
 	FreeAside(needed func(swarm.AsideCopy) bool) ([]swarm.AsideCopy, error)
 }
 
+// asideReader reads the data that is set aside.
+type asideReader interface {
+	MeasureAside(context.Context) error
+	PackAside(ctx context.Context, id swarm.VolumeID, name string, to io.Writer) (swarm.Digest, error)
+}
+
 // volumeCopies stores the stamps that identify the data in volumes, and keeps standby copies.
 type volumeCopies interface {
 	StampVolume(swarm.AssignedVolume) (disk swarm.VolumeCopy, exists bool, err error)

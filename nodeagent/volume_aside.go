@@ -1,11 +1,13 @@
 package nodeagent
 
 import (
+	"context"
 	"io"
 	"slices"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/util/codec"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -20,6 +22,21 @@ func (a *Agent) expireAside() {
 	}
 	if err != nil {
 		a.log.Error("failed to free the space of data that was set aside", "err", err)
+	}
+}
+
+// measureAside adds sizes to the report until ctx is done. That reads whole trees, so a scan cannot do it.
+// Each copy changes the report once.
+func (a *Agent) measureAside(ctx context.Context) {
+	for a.runtime.aside != nil && sleep.For(ctx, volumeScanInterval) == nil {
+		report := a.stamps.report.Load()
+		if report == nil || !slices.ContainsFunc(report.Aside, func(c swarm.AsideCopy) bool { return c.Size == 0 }) {
+			continue
+		}
+		if err := a.runtime.aside.MeasureAside(ctx); err != nil && ctx.Err() == nil {
+			a.log.Warn("failed to measure data that was set aside", "err", err)
+		}
+		poke(a.stamps.changed)
 	}
 }
 

@@ -107,6 +107,9 @@ func currentVolumes(assignment swarm.Assignment) (ids []swarm.VolumeID) {
 func (a *Agent) keepVolumeStamps(ctx context.Context) error {
 	tick := time.NewTicker(volumeScanInterval)
 	defer tick.Stop()
+	var measuring sync.WaitGroup
+	defer measuring.Wait()
+	measuring.Go(func() { a.measureAside(ctx) })
 	for {
 		select {
 		case <-ctx.Done():

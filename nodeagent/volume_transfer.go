@@ -6,7 +6,9 @@ import (
 	"context"
 	"io"
 
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/wire"
+	"github.com/gitswarm/gitswarm/nodeagent/archive"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -44,6 +46,24 @@ func (a *Agent) serveVolume(ctx context.Context, up wire.Attached, request swarm
 		return err
 	}
 	return send(swarm.VolumeFrame{Done: out.done, Digest: digest})
+}
+
+// packCopy writes an archive of a copy that is not in use. The ID is the one from the list of copies.
+func (a *Agent) packCopy(ctx context.Context, volume swarm.VolumeID, id string, to io.Writer) (files swarm.Digest, err error) {
+	switch kind, standby := copies.Kind(id), a.standbyStore(); {
+	case kind == copies.Moved || kind == copies.Found:
+		return a.runtime.PackVolume(ctx, volume, to, nil)
+	case standby == nil || a.runtime.aside == nil:
+		return "", errUnsupported
+	case kind == copies.Standby:
+		err = standby.Read(ctx, volume, func(ctx context.Context, dir string) error {
+			sum, err := archive.Pack(ctx, dir, to, nil)
+			files = sum.Digest
+			return err
+		})
+		return files, err
+	}
+	return a.runtime.aside.PackAside(ctx, volume, id, to)
 }
 
 func receiveVolume(ctx context.Context, volumes volumeStore, id swarm.VolumeID, send func(swarm.VolumeFrame) error, frames <-chan wire.DownFrame) error {

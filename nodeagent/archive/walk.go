@@ -7,6 +7,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -77,14 +78,24 @@ func walkDir(ctx context.Context, dir *os.File, name string, visit func(entry) e
 
 // Size returns the disk usage in bytes of the regular files in dir.
 func Size(ctx context.Context, dir string) (bytes int64, err error) {
+	bytes, _, err = SizeAndChange(ctx, dir)
+	return bytes, err
+}
+
+// SizeAndChange is like Size, and also returns when anything in dir last changed. Unlike a modification
+// time, that cannot be set back. Renaming dir itself does not count.
+func SizeAndChange(ctx context.Context, dir string) (bytes int64, changed time.Time, err error) {
 	links := tree.Links{}
 	err = walk(ctx, dir, func(e entry) error {
+		if at := time.Unix(e.stat.Ctim.Unix()).UTC(); e.name != "." && at.After(changed) {
+			changed = at
+		}
 		if e.kind() == unix.S_IFREG && links.Earlier(e.name, &e.stat) == "" {
 			bytes += onDisk(e.stat)
 		}
 		return nil
 	})
-	return bytes, err
+	return bytes, changed, err
 }
 
 func onDisk(stat unix.Stat_t) int64 { return stat.Blocks * 512 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/gitswarm/gitswarm/nodeagent/archive"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -31,6 +33,14 @@ type asideEntry struct {
 	hasFiles bool // or it cannot be read
 	exists   bool // it has a data directory
 }
+
+// asideSize is what MeasureAside has found out about a copy. The copy does not change, so once is enough.
+type asideSize struct {
+	bytes int64
+	taken time.Time
+}
+
+func (e asideEntry) key() string { return string(e.Volume) + "/" + e.ID }
 
 // asideEntries returns what is set aside, newest first.
 func (v *volumeStore) asideEntries() ([]asideEntry, error) {
@@ -51,6 +61,12 @@ func (v *volumeStore) asideEntries() ([]asideEntry, error) {
 			if at, err := time.Parse(prefix+retiredTimeLayout, entry.ID); err == nil {
 				entry.Reason, entry.Since = reason, at
 			}
+		}
+		if m, measured := v.asideSizes.Load(entry.key()); measured {
+			entry.Size, entry.Taken = m.(asideSize).bytes, m.(asideSize).taken
+		}
+		if entry.Reason == swarm.AsideStandby { // see volumesync.Volumes
+			entry.Taken = time.Unix(stat.Mtim.Unix()).UTC()
 		}
 		found, readErr := readVolumeDir(id, dir)
 		entry.Stamp, entry.Slots = found.stamp(), found.Slots
@@ -81,6 +97,50 @@ func (v *volumeStore) AsideCopies() (copies []swarm.AsideCopy, err error) {
 func (v *volumeStore) asideData() ([]swarm.AsideCopy, error) {
 	copies, err := v.AsideCopies()
 	return slices.DeleteFunc(copies, func(c swarm.AsideCopy) bool { return c.Reason == swarm.AsideEmpty }), err
+}
+
+// MeasureAside measures the copies that have no size yet, and dates deleted volumes: a node that was down
+// sets those aside long after their last write. A copy that cannot be read keeps the size of its readable part.
+func (v *volumeStore) MeasureAside(ctx context.Context) error {
+	entries, err := v.asideEntries()
+	present := make(map[any]bool)
+	for _, entry := range entries {
+		if present[entry.key()] = true; entry.Size != 0 || !entry.hasFiles {
+			continue
+		}
+		size, changed, failed := archive.SizeAndChange(ctx, filepath.Join(v.config.Dir, "volumes", asideDir, entry.key()))
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		measured := asideSize{bytes: max(size, 1)}
+		if failed == nil && entry.Reason == swarm.AsideDeleted {
+			measured.taken = changed
+		} else if !errors.Is(failed, fs.ErrNotExist) { // it was deleted or brought back meanwhile
+			err = errors.Join(err, failed)
+		}
+		v.asideSizes.Store(entry.key(), measured)
+	}
+	for key := range v.asideSizes.Range {
+		if !present[key] {
+			v.asideSizes.Delete(key)
+		}
+	}
+	return err
+}
+
+// PackAside writes an archive of a copy that was set aside, and returns its digest.
+func (v *volumeStore) PackAside(ctx context.Context, id swarm.VolumeID, name string, to io.Writer) (swarm.Digest, error) {
+	_, aside, err := asidePaths(id, name)
+	if err != nil {
+		return "", err
+	}
+	path := filepath.Join(v.config.Dir, "volumes", aside)
+	defer v.lockVolume(path)() // see ForgetAside
+	if !pathExists(filepath.Join(path, dataDir)) {
+		return "", fmt.Errorf("copy %s of volume %s has expired or was brought back", name, id.Shown())
+	}
+	sum, err := archive.Pack(ctx, path, to, nil)
+	return sum.Digest, err
 }
 
 // RetireVolume removes a volume but retains its contents until ForgetRetired deletes them. The

@@ -1,10 +1,13 @@
 package runtime
 
 import (
+	"bytes"
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
+	"github.com/gitswarm/gitswarm/nodeagent/archive"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -65,5 +68,36 @@ func TestAShortDiskLosesTheOldestDeletedDataFirst(t *testing.T) {
 	)
 	if err != nil || len(deleted) != 1 || deleted[0].Volume != "shop/z" {
 		t.Errorf("deleted %+v (%v), want shop/z", deleted, err)
+	}
+}
+
+func TestDeletedDataIsDatedByItsLastChange(t *testing.T) {
+	f := newStagedFixture(t)
+	f.fill("shop/old", "rows")
+	written := time.Now()
+	f.must(f.RetireVolume(t.Context(), "shop/old"))
+	f.must(f.MeasureAside(t.Context()))
+	copies, err := f.AsideCopies()
+	if err != nil || len(copies) != 1 || copies[0].Size == 0 || copies[0].Taken.IsZero() || copies[0].Taken.After(written) {
+		t.Errorf("set aside: %+v (%v), want a size and a time before %s", copies, err, written)
+	}
+}
+
+func TestAnUploadedArchiveMustHoldAVolume(t *testing.T) {
+	f := newStagedFixture(t)
+	for name, create := range map[string]func(dir string) error{
+		"volume": func(dir string) error { return os.Mkdir(filepath.Join(dir, dataDir), 0o700) },
+		"other":  func(dir string) error { return os.WriteFile(filepath.Join(dir, "photo"), nil, 0o600) },
+		"link":   func(dir string) error { return os.Symlink(t.TempDir(), filepath.Join(dir, dataDir)) },
+	} {
+		var packed bytes.Buffer
+		dir := t.TempDir()
+		f.must(create(dir))
+		_, err := archive.Pack(t.Context(), dir, &packed, nil)
+		f.must(err)
+		err = f.UnpackVolume(t.Context(), swarm.NewVolumeID("upload", name), &packed, func() swarm.Digest { return swarm.UploadedFiles }, nil)
+		if (err == nil) != (name == "volume") {
+			t.Errorf("%s: got error %v", name, err)
+		}
 	}
 }

@@ -97,12 +97,8 @@ func (v *volumeStore) UnpackVolume(ctx context.Context, id swarm.VolumeID, from 
 		return err
 	}
 	want := digest()
-	sum, err := archive.SumLike(ctx, staged, want, progress)
-	if err != nil {
+	if err := checkUnpacked(ctx, id, staged, want, progress); err != nil {
 		return err
-	}
-	if sum.Digest != want {
-		return fmt.Errorf("the copy of volume %s does not match what was sent: got digest %s, want %s", id, sum.Digest, want)
 	}
 	if err := os.MkdirAll(filepath.Dir(volume), 0o711); err != nil {
 		return err
@@ -113,6 +109,38 @@ func (v *volumeStore) UnpackVolume(ctx context.Context, id swarm.VolumeID, from 
 		return &os.PathError{Op: "rename", Path: volume, Err: err}
 	}
 	return syncDir(filepath.Dir(volume))
+}
+
+// checkUnpacked reads an unpacked volume back and compares it with the digest of its source.
+func checkUnpacked(ctx context.Context, id swarm.VolumeID, dir string, want swarm.Digest, progress func(int64)) error {
+	if want == swarm.UploadedFiles {
+		return checkLayout(dir)
+	}
+	sum, err := archive.SumLike(ctx, dir, want, progress)
+	if err == nil && sum.Digest != want {
+		err = fmt.Errorf("the copy of volume %s does not match what was sent: got digest %s, want %s", id, sum.Digest, want)
+	}
+	return err
+}
+
+// checkLayout returns an error unless an uploaded archive has unpacked to a data directory and plain files.
+// The node would follow a link there, and mount its target.
+func checkLayout(dir string) error {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	hasData := false
+	for _, entry := range entries {
+		isData := entry.Name() == dataDir
+		if hasData = hasData || isData; isData && !entry.IsDir() || !isData && !entry.Type().IsRegular() {
+			return fmt.Errorf("the archive is not a volume's backup: unexpected entry %q", entry.Name())
+		}
+	}
+	if !hasData {
+		return fmt.Errorf("the archive is not a volume's backup: it has no directory %s", dataDir)
+	}
+	return nil
 }
 
 // verifyExisting checks that an existing volume has the expected digest and is not mounted by a

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -35,6 +36,8 @@ type volumeStore struct {
 	list   func(context.Context) ([]Observed, error) // all containers
 
 	locks locker.Locker // by path: held while a volume is filled
+
+	asideSizes sync.Map // asideSize by asideEntry.key
 }
 
 // Volume is a named volume on this node.

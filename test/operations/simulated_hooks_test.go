@@ -44,7 +44,9 @@ type volumeStore interface {
 	ForgetRetired(before time.Time) error
 	FreeAside(needed func(swarm.AsideCopy) bool) (deleted []swarm.AsideCopy, err error)
 	InstallVolume(id swarm.VolumeID, dir string) error
+	MeasureAside(ctx context.Context) error
 	MeasureVolume(ctx context.Context, id swarm.VolumeID) (size, free int64, err error)
+	PackAside(ctx context.Context, id swarm.VolumeID, name string, to io.Writer) (swarm.Digest, error)
 	PackVolume(ctx context.Context, id swarm.VolumeID, to io.Writer, progress func(int64)) (swarm.Digest, error)
 	PutBack(ctx context.Context, id swarm.VolumeID, name string) error
 	RemoveVolume(ctx context.Context, id swarm.VolumeID) error

@@ -72,6 +72,27 @@ func (s *Store) Inspect(volumes []swarm.VolumeID) ([]swarm.StandbyInfo, error) {
 	return copies, nil
 }
 
+// Read calls read with the directory of a usable copy. A sync that begins meanwhile cancels the context.
+func (s *Store) Read(ctx context.Context, id swarm.VolumeID, read func(ctx context.Context, dir string) error) error {
+	volumes := []swarm.VolumeID{id}
+	ctx, release, err := s.claim(ctx, volumes, s.copyDir)
+	if err != nil {
+		return err
+	}
+	defer release()
+	if err := s.finishJournals(ctx, volumes, new(Progress)); err != nil {
+		return err
+	}
+	st, err := s.readState(id)
+	if err != nil {
+		return err
+	}
+	if !st.usable() {
+		return fmt.Errorf("%w of volume %s", ErrNoCopy, id.Shown())
+	}
+	return read(ctx, s.treeDir(id))
+}
+
 // Promote turns copies into volumes. It returns ErrNoCopy and changes nothing unless all copies are
 // usable and at least as recent as notBefore. It is idempotent.
 func (s *Store) Promote(ctx context.Context, volumes []swarm.VolumeID, notBefore time.Time) ([]swarm.StandbyInfo, error) {
@@ -148,6 +169,7 @@ func (s *Store) removeCopy(id swarm.VolumeID, retire bool) error {
 	if retire {
 		st, err := s.readState(id)
 		if err == nil && st.usable() {
+			_ = os.Chtimes(s.treeDir(id), time.Time{}, st.Taken) // otherwise the copy merely looks older
 			err = s.volumes.RetireCopy(id, s.treeDir(id))
 		}
 		if err != nil {

@@ -46,7 +46,8 @@ type Volumes interface {
 	VolumePath(swarm.VolumeID) (string, error)
 	// ReplaceVolume renames dir to the volume's path, after setting aside what is there.
 	ReplaceVolume(ctx context.Context, id swarm.VolumeID, dir string) error
-	// RetireCopy moves dir to where the contents of released volumes are retained.
+	// RetireCopy moves dir to where the contents of released volumes are retained. The modification time
+	// of dir is that of its last sync.
 	RetireCopy(id swarm.VolumeID, dir string) error
 }
 
