@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/internal/state"
 	"github.com/gitswarm/gitswarm/manager/placement"
@@ -33,17 +34,18 @@ func (c *Controller) AdoptVolume(ctx context.Context, id swarm.VolumeID, node sw
 // displacedBy returns the node whose copy of the volume would be released by an adoption. Only a
 // copy that is faulty or on a lost node can be released.
 func (c *Controller) displacedBy(view *store.View, id swarm.VolumeID, node swarm.NodeID) (swarm.NodeID, error) {
-	record, _ := view.Node(node)
-	disk, exists := record.Description.Volumes.Find(id)
-	if !exists || state.IsLost(view, node) {
-		return "", fmt.Errorf("node %s reports no files for this volume; run `gitswarm volume ls` to see which nodes do", state.Hostname(view, node))
-	}
 	kept, former := placement.VolumesNamed(view, id)
-	if slices.ContainsFunc(former, func(v swarm.KeptVolume) bool { return v.Node == node && !v.Dropped.IsZero() }) {
+	if slices.ContainsFunc(former, func(v swarm.KeptVolume) bool { return v.Node == node && !v.Dropped.IsZero() }) && !state.IsLost(view, node) {
 		return "", fmt.Errorf("node %s is deleting the volume's files", state.Hostname(view, node))
 	}
+	files, found := copies.Of(id, view.DataState(id)).OfKind(copies.Live, copies.Found, copies.Moved).Where(func(c copies.Copy) bool {
+		return c.Node == node && c.Reachable && c.Record.Fault != swarm.VolumeMissing
+	}).Newest()
+	if !found {
+		return "", fmt.Errorf("node %s reports no files for this volume; run `gitswarm volume ls` to see which nodes do", state.Hostname(view, node))
+	}
 	kept = slices.DeleteFunc(kept, func(v swarm.KeptVolume) bool { // the copies of other replicas stay
-		return v.Node != node && v.Slots != "" && disk.Slots != "" && !v.Slots.Overlaps(disk.Slots)
+		return v.Node != node && v.Slots != "" && files.Slots != "" && !v.Slots.Overlaps(files.Slots)
 	})
 	for _, v := range kept {
 		if view.HoldOn(v).Operation == ownership.Failover { // an adoption overtakes it, and loses no writes
@@ -64,7 +66,8 @@ func (c *Controller) displacedBy(view *store.View, id swarm.VolumeID, node swarm
 	case len(kept) == 0:
 		return "", nil
 	case len(unusable) == 0:
-		return "", fmt.Errorf("the volume's data on %s is intact; to discard it, run `gitswarm volume abandon %s --node %[1]s` first", state.Hostname(view, kept[0].Node), view.VolumeName(id).Shown())
+		return "", fmt.Errorf("the volume's data on %s is intact; to set it aside and use these files, run `gitswarm volume restore %s %s --node %s`",
+			state.Hostname(view, kept[0].Node), view.VolumeName(id).Shown(), files.ID, state.Hostname(view, node))
 	case len(unusable) > 1:
 		return "", errors.New("several nodes have lost a volume with this name; run `gitswarm volume abandon --node` for all but one of them first")
 	}
