@@ -43,7 +43,7 @@ func withRestoredVolume(w *scheduler.Wanted, view *store.View, stackView reconci
 	volume := r.Volume
 	current, former := VolumesNamed(view, volume)
 	w.Dropped = slices.DeleteFunc(former, func(v swarm.KeptVolume) bool {
-		return v.Dropped.IsZero() && len(current) > 0 // the switch sets aside a copy that a move left
+		return v.Dropped.IsZero() && (len(current) > 0 || r.Staging.Copy != "") // the switch sets aside a copy that a move left
 	})
 	for _, member := range linkedServices(stackView, service, shareVolume) {
 		w.Constraints = append(w.Constraints, restoreConstraints(stackView, *member, r.To)...)

@@ -27,6 +27,7 @@ type Restore struct {
 	Drill  bool       `json:"drill,omitempty" doc:"a restore drill: the volume is not touched"`
 
 	Undo string `json:"undo,omitempty" doc:"ID of the data that was set aside and is brought back instead of a backup"`
+	Copy string `json:"copy,omitempty" doc:"ID of the copy that is restored instead of a backup, or file for an upload"`
 
 	Replicas string `json:"replicas,omitempty" doc:"numbers of the replicas that get the data, such as 2 or 1-3"`
 	Set      string `json:"set,omitempty" doc:"ID of the restore of the whole stack that it belongs to"`
@@ -39,7 +40,7 @@ type Restore struct {
 // RestoreOf returns the API view of a restore.
 func RestoreOf(s Snapshot, r swarm.Restore) Restore {
 	view := Restore{
-		Note: s.skippedBackup(r), Undo: r.Staging.Undo, Replicas: string(r.Slots), Set: r.Staging.Set,
+		Note: s.skippedBackup(r), Undo: r.Staging.Undo, Copy: r.Staging.Copy, Replicas: string(r.Slots), Set: r.Staging.Set,
 		Volume: s.shown(r.Volume), ID: r.ID, Backup: r.Backup, Phase: r.Phase.String(), Since: r.Since,
 		Node: s.listedHostname(r.To), Problem: r.Problem, By: r.By,
 		Began: optionalTime(r.Staging.Began), Drill: r.Staging.Drill, Warning: r.Staging.Warning, Failure: string(r.Staging.Failure),
@@ -49,6 +50,8 @@ func RestoreOf(s Snapshot, r swarm.Restore) Restore {
 	}
 	if r.Staging.Undo != "" && r.Phase == swarm.RestorePreparing {
 		view.Step = swarm.RestoreHolding.Describe() // there is no backup to read
+	} else if r.Staging.Copy != "" && r.Phase == swarm.RestorePreparing {
+		view.Step = "reading " + copies.Describe(r.Staging.Copy)
 	}
 	if r.Staging.Source != r.Volume {
 		view.Source = s.shown(r.Staging.Source)
@@ -74,6 +77,9 @@ func (s Snapshot) skippedBackup(r swarm.Restore) string {
 
 // restoredFrom names what a restore reads.
 func restoredFrom(r swarm.Restore) string {
+	if r.Staging.Copy != "" {
+		return copies.Describe(r.Staging.Copy)
+	}
 	if r.Staging.Undo != "" {
 		return "data that was set aside"
 	}

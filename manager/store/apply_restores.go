@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -101,7 +102,9 @@ func (ch *change) relocate(id swarm.VolumeID, from, to swarm.NodeID) {
 
 func (ch *change) restoreEvent(r swarm.Restore) {
 	text, backup := "", "backup "+r.Backup
-	if r.Staging.Undo != "" {
+	if r.Staging.Copy != "" {
+		backup = copies.Describe(r.Staging.Copy)
+	} else if r.Staging.Undo != "" {
 		backup = "the data that " + ch.hostname(r.To) + " had set aside"
 	}
 	if r.Staging.Source != "" {

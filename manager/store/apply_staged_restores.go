@@ -15,7 +15,10 @@ import (
 // record gets one, so that its service cannot start empty during the restore or after a failure.
 func (ch *change) beginStaged(r swarm.Restore) error {
 	current := ch.replacedBy(r)
-	_, taken := get[swarm.KeptVolume](ch.txn, tableVolumes, volumeKey(r.Volume, r.Node))
+	old, taken := get[swarm.KeptVolume](ch.txn, tableVolumes, volumeKey(r.Volume, r.Node))
+	if r.Staging.Copy != "" && old.Moved() && old.Dropped.IsZero() { // the switch takes those files, or sets them aside
+		taken = false
+	}
 	switch {
 	case slices.ContainsFunc(current, func(v swarm.KeptVolume) bool { return v.Node == r.Node }):
 	case len(current) > 0 || taken:

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/usage"
 	"github.com/gitswarm/gitswarm/manager/dispatcher"
 	"github.com/gitswarm/gitswarm/manager/internal/backuptarget"
@@ -22,6 +23,7 @@ type nodeExtensions struct {
 	aside     asideLister
 	manifests manifestReader
 	offsite   offsiteNodes
+	transfers copyTransferrer
 }
 
 type (
@@ -38,6 +40,9 @@ type (
 	asideLister interface {
 		AsideCopies(ctx context.Context, node swarm.NodeID, volume swarm.VolumeID) ([]swarm.AsideCopy, error)
 	}
+	copyTransferrer interface {
+		TransferCopy(ctx context.Context, from copies.Copy, node swarm.NodeID, into swarm.VolumeID) error
+	}
 	manifestReader interface {
 		// BackupManifests writes the names and manifests of the backups that a node stores, one per line.
 		BackupManifests(ctx context.Context, node swarm.NodeID, to io.Writer) error
@@ -51,7 +56,7 @@ type (
 
 func (m *Controller) extensions() (e nodeExtensions) {
 	if d, ok := m.Nodes.(*dispatcher.Dispatcher); ok {
-		return nodeExtensions{d, d, d, d, d, d} // without keys, so that the compiler checks every field
+		return nodeExtensions{d, d, d, d, d, d, d} // without keys, so that the compiler checks every field
 	}
 	e.volumes, _ = m.Nodes.(volumeMeter)
 	e.space, _ = m.Nodes.(spaceMeter)
@@ -59,6 +64,7 @@ func (m *Controller) extensions() (e nodeExtensions) {
 	e.aside, _ = m.Nodes.(asideLister)
 	e.manifests, _ = m.Nodes.(manifestReader)
 	e.offsite, _ = m.Nodes.(offsiteNodes)
+	e.transfers, _ = m.Nodes.(copyTransferrer)
 	return e
 }
 

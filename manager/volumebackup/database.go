@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/security/secretspec"
 	"github.com/gitswarm/gitswarm/manager/internal/dbdump"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -38,7 +39,7 @@ func (t *term) databaseEnv(ctx context.Context, kind swarm.DatabaseType, spec sw
 
 // foreign reports whether a job's data may come from another stack, which has its own names and passwords.
 func (t *term) foreign(job *restoreJob) bool {
-	return job.Staging.Source != "" && t.Store.View().VolumeOwner(job.Staging.Source) != job.Service.Stack()
+	return job.Staging.Copy == copies.File || job.Staging.Source != "" && t.Store.View().VolumeOwner(job.Staging.Source) != job.Service.Stack()
 }
 
 // restoreEnv returns the variables that tell a built-in command about the restore.

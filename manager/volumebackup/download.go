@@ -1,12 +1,12 @@
 package volumebackup
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
+	"slices"
 
-	"github.com/gitswarm/gitswarm/internal/volumeslots"
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -16,8 +16,7 @@ import (
 // one if several replicas have backups. The reader returns an error instead of io.EOF if the backup is
 // corrupt. The caller must close it.
 func (m *Controller) OpenBackup(ctx context.Context, volume swarm.VolumeID, id string) (swarm.Backup, io.ReadCloser, error) {
-	view := m.Store.View()
-	backup, err := selectBackup(view, volume, cmp.Or(id, newestOfReplicas(view, volume)), "")
+	backup, err := chooseDownload(m.Store.View(), volume, id)
 	if err != nil {
 		return backup, nil, fmt.Errorf("download a backup of volume %s: %w", m.Store.View().VolumeName(volume).Shown(), err)
 	}
@@ -26,17 +25,16 @@ func (m *Controller) OpenBackup(ctx context.Context, volume swarm.VolumeID, id s
 	return backup, reader, nil
 }
 
-// newestOfReplicas returns the ID of the newest readable backup if replicas have separate backups, or "".
-// A replica that started empty gets its data from the others, so its earlier backups are merely older.
-func newestOfReplicas(view *store.View, volume swarm.VolumeID) (id string) {
-	records, replicas := recordsOf(view, volume), make(map[int]bool)
-	for _, backup := range view.BackupsOf(volume) {
-		if readable(view, backup) {
-			id, replicas[volumeslots.OfBackup(backup, records).First()] = backup.ID, true
-		}
+func chooseDownload(view *store.View, volume swarm.VolumeID, id string) (swarm.Backup, error) {
+	if id != "" {
+		return backupNamed(view, volume, id)
 	}
-	if len(replicas) < 2 {
-		return ""
+	list := copiesOf(view, volume).OfKind(copies.Backup)
+	// A replica that started empty gets its data from the others, so its earlier backups are merely older.
+	usable := list.Usable()
+	if slices.ContainsFunc(usable, func(c copies.Copy) bool { return c.Slots.First() != usable[0].Slots.First() }) {
+		return usable[0].Backup, nil
 	}
-	return id
+	c, err := list.ForBackup(view.Now())
+	return c.Backup, err
 }

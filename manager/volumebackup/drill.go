@@ -48,7 +48,7 @@ func (t *term) beginRequestedDrill(ctx context.Context, volume swarm.VolumeID, i
 	if err != nil {
 		return swarm.Restore{}, err
 	}
-	backups := readableBackups(view, volume)
+	backups := readableBackups(view, volume, "")
 	if id != "" {
 		backups = slices.DeleteFunc(backups, func(b swarm.Backup) bool { return b.ID != id })
 	}
@@ -87,7 +87,7 @@ func (t *term) reconcileDrills(ctx context.Context, targets []target) error {
 		if tried, ok := t.drills.Load(s.volume); ok && now.Sub(tried.(time.Time)).Abs() < min(failureBackoff, cmp.Or(every, failureBackoff)) {
 			continue
 		}
-		backups := readableBackups(view, s.volume)
+		backups := readableBackups(view, s.volume, "")
 		if len(backups) == 0 {
 			continue
 		}
@@ -177,9 +177,4 @@ func runningDrill(view *store.View) (swarm.Restore, bool) {
 		}
 	}
 	return swarm.Restore{}, false
-}
-
-// readableBackups returns the complete backups of a volume that can be read now, oldest first.
-func readableBackups(view *store.View, volume swarm.VolumeID) []swarm.Backup {
-	return slices.DeleteFunc(view.BackupsOf(volume), func(b swarm.Backup) bool { return !b.Good() || !readable(view, b) })
 }

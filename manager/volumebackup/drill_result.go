@@ -39,7 +39,7 @@ func (t *term) recordDrill(ctx context.Context, r swarm.Restore) error {
 func (t *term) recordHistory(ctx context.Context, r swarm.Restore) error {
 	return t.updateHistory(ctx, r.Service.Stack(), r.Volume, func(h *swarm.DrillHistory) {
 		switch {
-		case r.Staging.Undo != "" || r.Staging.Source != "": // no backup of this volume was read
+		case r.Backup == "" || r.Staging.Source != "": // no backup of this volume was read
 		case r.Staging.Failure == swarm.RestoreInconclusive:
 			h.Image, h.Skipped = r.Staging.Image, r.Problem
 		case r.Staging.Failure != "":

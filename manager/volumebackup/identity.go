@@ -3,7 +3,6 @@ package volumebackup
 import (
 	"crypto/rand"
 	"encoding/hex"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -68,38 +67,6 @@ func expiredBySeries(policy swarm.BackupPolicy, backups []swarm.Backup, records 
 		}
 	}
 	return slices.DeleteFunc(Expired(policy, backups, now), func(b swarm.Backup) bool { return b.Good() && !expired[b.ID] })
-}
-
-// recoveryWindow is the period after a volume starts empty during which a restore defaults to a
-// backup of the earlier data. As in any restore, the volume's current contents are set aside.
-const recoveryWindow = 24 * time.Hour
-
-// defaultBackup returns the backup to restore when the user names none. Normally that is the newest
-// readable backup. If the volume started empty within recoveryWindow, a backup of its earlier data
-// is preferred. After that window, the user must choose between the earlier and the later data.
-func defaultBackup(backups []swarm.Backup, records []swarm.KeptVolume, readable func(swarm.Backup) bool, now time.Time) (swarm.Backup, error) {
-	good := slices.DeleteFunc(slices.Clone(backups), func(b swarm.Backup) bool { return !b.Good() })
-	slices.Reverse(good)
-	var newest swarm.Backup
-	for {
-		at := slices.IndexFunc(good, readable)
-		if at < 0 && newest.ID == "" {
-			return newest, errNoBackup
-		}
-		if at < 0 {
-			return newest, fmt.Errorf("backup %s was taken after the volume was recreated empty, and all earlier backups are on nodes that are down; start those nodes, or pass --backup %[1]s", newest.ID)
-		}
-		newest = good[at]
-		started := newest.Identity(records).Created
-		good = slices.DeleteFunc(good, func(b swarm.Backup) bool { return !b.Began.Before(started) })
-		switch {
-		case len(good) == 0:
-			return newest, nil
-		case now.Sub(started) > recoveryWindow:
-			return newest, fmt.Errorf("the volume was recreated empty on %s; pass --backup %s to restore its data from before that date, or --backup %s for its data since then",
-				started.UTC().Format(time.DateOnly), good[0].ID, newest.ID)
-		}
-	}
 }
 
 // stampRestore sets the stamps (UID and generation) that the volume gets when the restore ends.

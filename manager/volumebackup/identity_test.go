@@ -2,10 +2,12 @@ package volumebackup
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -68,7 +70,13 @@ func TestDefaultBackupSkipsEmptyVolume(t *testing.T) {
 		{"the earlier data is on a node that is down", released, 5, "1 2", "", "nodes that are down"},
 		{"the earlier data was restored", append(released[:3:3], backupsAt(0, 6)...), 100, "", "6", ""},
 	} {
-		got, err := defaultBackup(c.backups, nil, func(b swarm.Backup) bool { return !strings.Contains(c.unreadable, b.ID) }, hour(c.now))
+		state := copies.State{Nodes: []swarm.Node{{ID: "n2", State: swarm.NodeReady}}, Backups: slices.Clone(c.backups)}
+		for i, b := range state.Backups {
+			if strings.Contains(c.unreadable, b.ID) {
+				state.Backups[i].Node = "removed"
+			}
+		}
+		got, err := copies.Of("shop/data", state).ForBackup(hour(c.now))
 		if c.err == "" && (err != nil || got.ID != c.want) || c.err != "" && (err == nil || !strings.Contains(err.Error(), c.err)) {
 			t.Errorf("%s: got backup %s, err = %v", c.name, got.ID, err)
 		}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"slices"
 
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/offsite"
@@ -122,6 +121,9 @@ func (m *Controller) amendIfKept(ctx context.Context, amend store.AmendBackup) e
 // explainFailure classifies a failure of stage. If the backup is at fault, the error names
 // the backup to restore instead.
 func (t *term) explainFailure(ctx context.Context, job restoreJob, cause error) (swarm.RestoreFailure, error) {
+	if job.Staging.Copy != "" {
+		return t.failureKind(job, cause), cause
+	}
 	_, environment := errors.AsType[environmentError](cause)
 	_, lost := errors.AsType[lossError](cause)
 	// Whatever consumes a corrupt backup usually fails before the digest at its end is checked. A dump
@@ -149,7 +151,7 @@ func (t *term) explainFailure(ctx context.Context, job restoreJob, cause error) 
 // offerNext returns the command that restores a volume from the best substitute for a backup: its
 // other copy, the newest older backup, or else the oldest newer one.
 func offerNext(view *store.View, volume swarm.VolumeID, lost swarm.Backup) string {
-	backups := slices.DeleteFunc(siblings(view, lost), func(b swarm.Backup) bool { return !readable(view, b) })
+	backups := readableSiblings(view, lost)
 	if len(backups) == 0 {
 		return "no other backup can be read now"
 	}

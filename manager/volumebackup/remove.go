@@ -35,10 +35,10 @@ func irreplaceable(view *store.View, b swarm.Backup) bool {
 		return false
 	}
 	records := recordsOf(view, b.Volume)
-	return !slices.ContainsFunc(siblings(view, b), func(newer swarm.Backup) bool {
+	return !slices.ContainsFunc(readableSiblings(view, b), func(newer swarm.Backup) bool {
 		sameData := newer.Identity(records).Created.Equal(b.Identity(records).Created)
 		asSafe := besideVolume(view, b) || !besideVolume(view, newer)
-		return newer.ID > b.ID && sameData && readable(view, newer) && !newer.Drill.Failed() && asSafe
+		return newer.ID > b.ID && sameData && !newer.Drill.Failed() && asSafe
 	})
 }
 

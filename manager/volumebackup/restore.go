@@ -60,41 +60,78 @@ func (m *Controller) Restore(ctx context.Context, volume swarm.VolumeID, backup 
 
 // PlanRestore returns what BeginRestore would do, and changes nothing.
 func (m *Controller) PlanRestore(ctx context.Context, request control.RestoreRequest) (control.PlannedRestore, error) {
-	m.awaitImports(ctx)
 	plans := make(chan control.PlannedRestore, 1)
-	err := m.runOnLeader(ctx, func(ctx context.Context, t *term) error {
-		view := t.Store.View()
-		job, err := t.planRestore(ctx, view, request)
-		if err != nil {
+	list, err := m.candidates(ctx, request)
+	if err == nil {
+		err = m.runOnLeader(ctx, func(ctx context.Context, t *term) error {
+			view := t.Store.View()
+			job, err := t.planFrom(ctx, view, request, list)
+			if err == nil {
+				err = t.checkNextSteps(ctx, view, request, list, job.next)
+			}
+			if err == nil {
+				plans <- t.describePlan(ctx, view, request, list, job)
+			}
 			return err
-		}
-		if err := t.checkNextSteps(ctx, view, request, job.next); err != nil {
-			return err
-		}
-		list := copies.Of(job.backup.Volume, view.DataState(job.backup.Volume))
-		from, _ := list.OfKind(copies.Backup).Named(job.backup.ID, "").Newest()
-		plan := control.PlannedRestore{Restore: job.Restore, Backup: job.backup, Copy: from, Newer: list.NewerThan(from)}
-		for _, step := range job.next {
-			plan.Next = append(plan.Next, control.PlannedStep{Slots: step.slots, Backup: step.backup})
-		}
-		if err := t.checkRestoreBudget(ctx, view, job.Restore); err != nil {
-			plan.Waits = err.Error()
-		}
-		plans <- plan
-		return nil
-	})
+		})
+	}
 	if err != nil {
 		return control.PlannedRestore{}, fmt.Errorf("restore volume %s: %w", m.Store.View().VolumeName(request.Volume).Shown(), err)
 	}
 	return <-plans, nil
 }
 
-// BeginRestore starts restoring a volume and returns the record of the restore.
+func (t *term) describePlan(ctx context.Context, view *store.View, request control.RestoreRequest, list copies.List, job restoreJob) control.PlannedRestore {
+	live := copiesOf(view, job.Volume).OfKind(copies.Live).Usable()
+	intactOn := func(node swarm.NodeID) swarm.NodeID {
+		if !slices.ContainsFunc(live, func(c copies.Copy) bool { return c.Node == node }) {
+			return ""
+		}
+		return node
+	}
+	plan := control.PlannedRestore{
+		Restore: job.Restore, Backup: job.from.Backup, Copy: job.from, Newer: list.NewerThan(job.from), Replaces: intactOn(job.Node),
+	}
+	for _, step := range job.next {
+		plan.Next = append(plan.Next, control.PlannedStep{Slots: step.slots, Backup: step.from.Backup, Copy: step.from, Replaces: intactOn(step.node)})
+	}
+	if plan.Failover = failsOver(view, request, job); plan.Failover {
+		plan.Restore.To = job.from.Node
+	} else if err := t.checkRestoreBudget(ctx, view, job.Restore); err != nil {
+		plan.Waits = err.Error()
+	}
+	return plan
+}
+
+// BeginRestore starts restoring a volume and returns the record of the restore. With a file, it returns
+// once the restore has read the file or has failed.
 func (m *Controller) BeginRestore(ctx context.Context, request control.RestoreRequest, by string) (swarm.Restore, error) {
-	m.awaitImports(ctx)
+	begin := m.restoreCopy
+	if request.File != nil {
+		begin = m.restoreFile
+	}
+	r, err := begin(ctx, request, by)
+	if err != nil {
+		return swarm.Restore{}, fmt.Errorf("restore volume %s: %w", m.Store.View().VolumeName(request.Volume).Shown(), err)
+	}
+	return r, nil
+}
+
+func (m *Controller) restoreCopy(ctx context.Context, request control.RestoreRequest, by string) (swarm.Restore, error) {
+	list, err := m.candidates(ctx, request)
+	if err != nil {
+		return swarm.Restore{}, err
+	}
+	return m.beginPlanned(ctx, by, func(ctx context.Context, t *term) (restoreJob, error) {
+		return t.planFrom(ctx, t.Store.View(), request, list)
+	})
+}
+
+// beginPlanned launches the restore that plan returns on the Lead goroutine.
+func (m *Controller) beginPlanned(ctx context.Context, by string, plan func(context.Context, *term) (restoreJob, error)) (swarm.Restore, error) {
 	begun := make(chan swarm.Restore, 1)
 	err := m.runOnLeader(ctx, func(ctx context.Context, t *term) error {
-		job, err := t.planRestore(ctx, t.Store.View(), request)
+		job, err := plan(ctx, t)
 		if err != nil {
 			return err
 		}
@@ -106,7 +143,7 @@ func (m *Controller) BeginRestore(ctx context.Context, request control.RestoreRe
 		return t.launch(ctx, job)
 	})
 	if err != nil {
-		return swarm.Restore{}, fmt.Errorf("restore volume %s: %w", m.Store.View().VolumeName(request.Volume).Shown(), err)
+		return swarm.Restore{}, err
 	}
 	return <-begun, nil
 }
@@ -133,7 +170,11 @@ func (t *term) launch(ctx context.Context, job restoreJob) error {
 	t.jobs.Start(ctx, "restore "+job.Key(), func(ctx context.Context) error {
 		defer t.restores.cancels.Delete(job.Key())
 		defer cancel()
-		if cause := t.stage(staging, &job); cause != nil && staging.Err() == nil {
+		cause := t.stage(staging, &job)
+		if job.upload != nil { // its sender may still be waiting
+			job.upload.Close()
+		}
+		if cause != nil && staging.Err() == nil {
 			kind, cause := t.explainFailure(staging, job, cause)
 			if staging.Err() == nil {
 				controller.Persist(ctx, t.Log.With("volume", job.Volume), func() error { return t.failRestore(ctx, job.Restore, kind, cause) })
@@ -158,7 +199,8 @@ func (t *term) failureKind(job restoreJob, cause error) swarm.RestoreFailure {
 	if stack, exists := view.Stack(job.Service.Stack()); !exists || stack.Removing {
 		environment = true // a removal or rename may stop the task before it cancels the drill
 	}
-	if job.Staging.Drill && (environment || (network || wire.Lost(cause)) && !timedOut || !readable(view, job.backup) || nodeFailed) {
+	unreadable := len(copiesOf(view, job.backup.Volume).Named(job.backup.ID, "").Where(copies.Copy.Readable)) == 0
+	if job.Staging.Drill && (environment || (network || wire.Lost(cause)) && !timedOut || unreadable || nodeFailed) {
 		return swarm.RestoreInterrupted
 	}
 	if job.Staging.Automatic {

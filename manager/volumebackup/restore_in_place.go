@@ -28,7 +28,7 @@ func (t *term) stepInPlace(ctx context.Context, view *store.View, r swarm.Restor
 		if err := t.Nodes.ServeBackup(ctx, r.Node, swarm.BackupRequest{Volume: r.Volume, ID: r.ID, Task: swarm.SetAside}); err != nil {
 			return t.abort(ctx, r, err) // the node may have set the data aside despite the error
 		}
-		if from, err := selectBackup(view, r.Volume, r.Backup, ""); err != nil {
+		if from, err := backupNamed(view, r.Volume, r.Backup); err != nil {
 			return t.abort(ctx, r, err)
 		} else if from.Files {
 			return t.setPhase(ctx, r, swarm.RestoreCopying, nil)
@@ -50,7 +50,7 @@ func (t *term) stepInPlace(ctx context.Context, view *store.View, r swarm.Restor
 		if !healthy {
 			return nil
 		}
-		if from, err := selectBackup(view, r.Volume, r.Backup, ""); err != nil {
+		if from, err := backupNamed(view, r.Volume, r.Backup); err != nil {
 			return t.abort(ctx, r, err)
 		} else if from.Files {
 			return t.setPhase(ctx, r, swarm.RestoreDone, nil)
@@ -152,7 +152,7 @@ func (t *term) copyFiles(ctx context.Context, r swarm.Restore) error {
 
 // withBackup calls use with the restore's backup, and limits the time that it takes.
 func (t *term) withBackup(ctx context.Context, r swarm.Restore, use func(context.Context, swarm.Backup) error) error {
-	backup, err := selectBackup(t.Store.View(), r.Volume, r.Backup, "")
+	backup, err := backupNamed(t.Store.View(), r.Volume, r.Backup)
 	if err != nil {
 		return err
 	}

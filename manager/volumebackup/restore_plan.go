@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/internal/dbdump"
 	"github.com/gitswarm/gitswarm/manager/internal/joint"
@@ -25,33 +27,59 @@ var ErrNoNode = errors.New("no node can run the service")
 // the leader that began the restore.
 type restoreJob struct {
 	swarm.Restore
-	backup  swarm.Backup
+	from    copies.Copy
+	backup  swarm.Backup  // see asBackup
 	service swarm.Service // its Backup has the commands for this backup
 	exits   bool          // the service is a job, so its program must not run
 	boot    string        // swarm.NodeDescription.Instance of its node at the start
 
 	directories []string      // set if only these are restored, because other replicas share the copy
 	next        []restoreStep // the further restores that the request asks for
+	upload      io.ReadCloser // the file that takes the place of a backup
 }
 
 // planRestore checks a request and decides what to restore where.
-func (t *term) planRestore(ctx context.Context, view *store.View, request control.RestoreRequest) (job restoreJob, err error) {
-	volume, source := request.Volume, cmp.Or(request.From, request.Volume)
-	if err := checkIdle(view, volume); err != nil {
+func (t *term) planRestore(ctx context.Context, view *store.View, request control.RestoreRequest) (restoreJob, error) {
+	return t.planFrom(ctx, view, request, copiesOf(view, cmp.Or(request.From, request.Volume)))
+}
+
+// planFrom is planRestore with the list of the source's copies.
+func (t *term) planFrom(ctx context.Context, view *store.View, request control.RestoreRequest, list copies.List) (job restoreJob, err error) {
+	if err := checkIdle(view, request.Volume); err != nil {
 		return job, err
 	}
-	l, err := t.layoutOf(ctx, view, volume)
+	l, err := t.layoutOf(ctx, view, request.Volume)
 	if err != nil {
 		return job, err
 	}
-	steps, err := t.planSteps(ctx, view, l, request)
-	if errors.Is(err, errNoBackup) && len(view.BackupsOf(source)) == 0 && len(view.Backups()) > 0 {
+	request.AnyCopy = request.AnyCopy && t.Store.Speaks(swarm.ChangeLevel)
+	steps, err := t.planSteps(ctx, view, l, chooser{view, request, list})
+	if isNone(err) && len(list) == len(list.OfKind(copies.Live)) && len(view.Backups()) > 0 {
 		err = fmt.Errorf("%w, and pass --from if they are listed under another name", err)
 	}
 	if err != nil {
 		return job, err
 	}
-	backup := steps[0].backup
+	from := steps[0].from
+	if l.usesInPlace(request, steps[0], list) {
+		job, err = t.planUndo(ctx, view, from)
+		if err == nil || len(l.services) == 0 {
+			job.next, job.Staging.SkipPreStart = steps[1:], request.SkipPreStart
+			return job, err
+		}
+	}
+	job, err = t.planStaged(ctx, view, l, request, steps)
+	if selects := request.Copy != "" && from.Kind != copies.Backup && request.Node == from.Node; selects && errors.Is(err, ErrNoNode) {
+		request.Node = "" // it only said which copy is meant
+		return t.planStaged(ctx, view, l, request, steps)
+	}
+	return job, err
+}
+
+// planStaged returns the restore that reads the copy of the first step into a staged copy.
+func (t *term) planStaged(ctx context.Context, view *store.View, l layout, request control.RestoreRequest, steps []restoreStep) (job restoreJob, err error) {
+	volume, source, from := request.Volume, cmp.Or(request.From, request.Volume), steps[0].from
+	backup := asBackup(from)
 	s, err := t.restoreTarget(ctx, view, volume, backup)
 	if err != nil {
 		return job, err
@@ -62,7 +90,10 @@ func (t *term) planRestore(ctx context.Context, view *store.View, request contro
 	if job, err = t.newJob(ctx, view, s, backup); err != nil {
 		return job, err
 	}
-	job.Slots, job.next, job.Staging.OnlyIfLost = steps[0].slots, steps[1:], request.OnlyIfLost
+	if err := t.readFrom(view, &job, from); err != nil {
+		return job, err
+	}
+	job.Slots, job.next, job.Staging.OnlyIfLost, job.Staging.SkipPreStart = steps[0].slots, steps[1:], request.OnlyIfLost, request.SkipPreStart
 	job.Staging.SkipVerify = job.Staging.SkipVerify || request.SkipVerify
 	if source != volume {
 		job.Staging.Source = source
@@ -84,6 +115,8 @@ func (t *term) planRestore(ctx context.Context, view *store.View, request contro
 	job.Node = cmp.Or(job.Node, job.To)
 	if job.directories != nil { // the copy keeps its identity
 		backup = swarm.Backup{Stamp: recordOn(view, volume, job.To).Stamp}
+	} else if from.ID == copies.File {
+		backup = swarm.Backup{Stamp: recordOn(view, volume, job.Node).Stamp}
 	}
 	stampStaged(view, &job.Restore, backup)
 	err = t.checkRestoreBudget(ctx, view, job.Restore)
@@ -177,7 +210,9 @@ func (t *term) restoreTarget(ctx context.Context, view *store.View, volume swarm
 		return s, nil
 	}
 	name, users, err := t.mountingStack(ctx, view, volume)
-	at := slices.IndexFunc(users, func(s swarm.Service) bool { return len(users) == 1 || s.Name == backup.Service.Name() })
+	at := slices.IndexFunc(users, func(s swarm.Service) bool {
+		return len(users) == 1 || s.Name == backup.Service.Name() || backup.Service == "" && backup.Files
+	})
 	switch {
 	case err != nil:
 		return s, err
@@ -328,32 +363,4 @@ func stampStaged(view *store.View, r *swarm.Restore, backup swarm.Backup) {
 	}
 	r.After = r.After.Next(r.Staging.Began)
 	r.After.Epoch = view.NextStampEpoch(r.Volume, r.After.Epoch)
-}
-
-var errNoBackup = errors.New("no readable backup found; see `gitswarm backup ls`")
-
-// selectBackup returns the backup with the given ID, or, if id is empty, the default backup of the
-// given slots.
-func selectBackup(view *store.View, volume swarm.VolumeID, id string, slots swarm.SlotSet) (swarm.Backup, error) {
-	backups := view.BackupsOf(volume)
-	if id == "" {
-		records := recordsOf(view, volume)
-		return defaultBackup(volumeslots.Backups(backups, records, slots), records, func(b swarm.Backup) bool { return readable(view, b) }, view.Now())
-	}
-	at := slices.IndexFunc(backups, func(b swarm.Backup) bool { return b.ID == id })
-	switch {
-	case at < 0:
-		return swarm.Backup{}, errNoBackup
-	case backups[at].Lost() && (backups[at].Offsite.Object != "" || nodeReady(view, backups[at].Node)): // it may have been repaired
-		return backups[at], nil
-	case backups[at].Lost():
-		return swarm.Backup{}, fmt.Errorf("backup %s cannot be read: %s", id, backups[at].Problem)
-	case !backups[at].Good():
-		return swarm.Backup{}, fmt.Errorf("backup %s is incomplete", id)
-	case readable(view, backups[at]):
-		return backups[at], nil
-	case backups[at].Node == "":
-		return swarm.Backup{}, fmt.Errorf("backup %s is on backup target %s, which was removed", id, backups[at].Offsite.Target)
-	}
-	return swarm.Backup{}, fmt.Errorf("backup %s is on node %s, which is unreachable", id, hostname(view, backups[at].Node))
 }

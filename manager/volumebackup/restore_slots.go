@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/internal/disruption"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
@@ -21,11 +22,11 @@ import (
 
 // restoreStep is one restore. It has no slots if the volume's copies have none.
 type restoreStep struct {
-	slots  swarm.SlotSet
-	node   swarm.NodeID // of their copy; empty if they have none
-	backup swarm.Backup
-	lost   bool  // their copy is gone, unreachable or faulty, or has started empty since the backup
-	err    error // why there is no backup
+	slots swarm.SlotSet
+	node  swarm.NodeID // of their copy; empty if they have none
+	from  copies.Copy
+	lost  bool  // their copy is gone, unreachable or faulty, or has started empty since the backup
+	err   error // why there is nothing to restore
 }
 
 // layout is how the replicas of a stack use a volume.
@@ -63,37 +64,39 @@ func (l layout) copyOf(slot int) swarm.KeptVolume {
 }
 
 // planSteps returns the restores that a request asks for, by ascending slot. There is at least one.
-func (t *term) planSteps(ctx context.Context, view *store.View, l layout, request control.RestoreRequest) ([]restoreStep, error) {
-	source := cmp.Or(request.From, request.Volume)
+func (t *term) planSteps(ctx context.Context, view *store.View, l layout, choose chooser) ([]restoreStep, error) {
+	request, source := choose.request, choose.source()
 	if l.wanted == "" || !t.Store.Speaks(swarm.ReplicaLevel) || len(l.copies) > 0 && volumeslots.Recorded(l.copies) == "" {
-		backup, err := selectBackup(view, source, request.Backup, "")
-		return []restoreStep{{backup: backup}}, err
+		from, err := choose.copyFor("")
+		return []restoreStep{{from: from}}, err
 	}
 	slots := cmp.Or(request.Slots, l.wanted)
-	if request.Backup != "" {
-		backup, err := selectBackup(view, source, request.Backup, "")
+	if choose.named() {
+		from, err := choose.copyFor("")
 		if err != nil {
 			return nil, err
 		}
-		held := volumeslots.OfBackup(backup, recordsOf(view, source))
+		held := volumeslots.OfBackup(asBackup(from), recordsOf(view, source))
 		switch {
+		case from.ID == copies.File:
+			held = slots
 		case source != l.id && l.wanted == "1" && !held.Has(1) && l.directories(held) == nil:
 			held = "1" // a copy of another stack's data, as in a staging stack
 		case request.Slots != "" && !held.Overlaps(request.Slots):
-			return nil, fmt.Errorf("backup %s has the data of %s, not of %s", backup.ID, volumeslots.Describe(held), volumeslots.Describe(request.Slots))
+			return nil, fmt.Errorf("%s has the data of %s, not of %s", from.Describe(), volumeslots.Describe(held), volumeslots.Describe(request.Slots))
 		}
 		if slots = cmp.Or(request.Slots, held); l.directories(held) != nil {
 			slots = slots.Without(slots.Without(held))
 		}
 	}
-	steps := l.steps(view, slots, source, request.Backup)
-	wholeVolume := source == l.id && request.Backup == "" && request.Slots == "" && request.Node == ""
+	steps := l.steps(choose, slots)
+	wholeVolume := source == l.id && !choose.named() && request.Slots == "" && request.Node == ""
 	if wholeVolume && slices.ContainsFunc(steps, func(s restoreStep) bool { return s.err == nil }) {
-		steps = l.steps(view, slots.With(l.scaledAway(view)...), source, "")
+		steps = l.steps(choose, slots.With(l.scaledAway(choose)...))
 	}
-	if request.Backup == "" {
+	if !choose.named() {
 		steps = narrow(steps, func(s restoreStep) bool { return s.lost })
-		steps = narrow(steps, func(s restoreStep) bool { return !errors.Is(s.err, errNoBackup) })
+		steps = narrow(steps, func(s restoreStep) bool { return !isNone(s.err) })
 	}
 	steps = narrow(steps, func(s restoreStep) bool { return s.node == request.Node && s.node != "" })
 	for _, s := range steps {
@@ -112,8 +115,8 @@ func (t *term) planSteps(ctx context.Context, view *store.View, l layout, reques
 
 // scaledAway returns the unwanted slots that have an intact copy and a backup. Unless they are restored
 // with the others, scaling up brings back the data that the restore was meant to replace.
-func (l layout) scaledAway(view *store.View) (slots []int) {
-	for _, s := range l.steps(view, volumeslots.Recorded(l.copies).Without(l.wanted), l.id, "") {
+func (l layout) scaledAway(choose chooser) (slots []int) {
+	for _, s := range l.steps(choose, volumeslots.Recorded(l.copies).Without(l.wanted)) {
 		if s.err == nil && !s.lost {
 			slots = append(slots, s.slots.List()...)
 		}
@@ -123,13 +126,14 @@ func (l layout) scaledAway(view *store.View) (slots []int) {
 
 // checkNextSteps refuses a request that would stop halfway, and leave some replicas with restored data and
 // others with newer data. A lost replica has no data, so it does not hold up the others.
-func (t *term) checkNextSteps(ctx context.Context, view *store.View, request control.RestoreRequest, steps []restoreStep) error {
+func (t *term) checkNextSteps(ctx context.Context, view *store.View, request control.RestoreRequest, list copies.List, steps []restoreStep) error {
 	for _, s := range steps {
 		if s.lost {
 			continue
 		}
-		request.Slots, request.Backup = s.slots, s.backup.ID
-		if _, err := t.planRestore(ctx, view, request); err != nil {
+		request.Slots, request.Backup = s.slots, ""
+		request.Copy, request.CopyNode = s.from.ID, s.from.Node
+		if _, err := t.planFrom(ctx, view, request, list); err != nil {
 			return fmt.Errorf("%s on %s: %w; no replica was restored", volumeslots.Describe(s.slots), hostname(view, s.node), err)
 		}
 	}
@@ -144,18 +148,21 @@ func narrow(steps []restoreStep, matches func(restoreStep) bool) []restoreStep {
 	return slices.DeleteFunc(steps, func(s restoreStep) bool { return !matches(s) })
 }
 
-// steps groups slots by their copy and their backup, which is the default one unless id is set.
-func (l layout) steps(view *store.View, slots swarm.SlotSet, source swarm.VolumeID, id string) (steps []restoreStep) {
+// steps groups slots by their live copy and the copy that replaces it.
+func (l layout) steps(choose chooser, slots swarm.SlotSet) (steps []restoreStep) {
 	for _, slot := range slots.List() {
 		v := l.copyOf(slot)
 		step := restoreStep{slots: swarm.NewSlotSet(slot), node: v.Node}
 		if l.directories(step.slots) == nil { // replicas that share their files can only be restored together
 			step.slots = cmp.Or(v.Slots, step.slots)
 		}
-		step.backup, step.err = selectBackup(view, source, id, step.slots)
-		emptied := source == l.id && step.backup.Good() && step.backup.Began.Before(v.Stamp.Created)
-		step.lost = !nodeReady(view, v.Node) || v.Fault != "" || emptied
-		if at := slices.IndexFunc(steps, func(s restoreStep) bool { return s.node == step.node && s.backup.ID == step.backup.ID }); at >= 0 {
+		step.from, step.err = choose.copyFor(step.slots)
+		emptied := choose.source() == l.id && step.from.Readable() && step.from.Taken.Before(v.Stamp.Created)
+		step.lost = !nodeReady(choose.view, v.Node) || v.Fault != "" || emptied
+		same := func(s restoreStep) bool {
+			return s.node == step.node && s.from.ID == step.from.ID && s.from.Node == step.from.Node
+		}
+		if at := slices.IndexFunc(steps, same); at >= 0 {
 			steps[at].slots = steps[at].slots.With(step.slots.List()...)
 		} else {
 			steps = append(steps, step)

@@ -161,13 +161,17 @@ func (t *term) prepare(ctx context.Context, job *restoreJob) error {
 	}
 	var err error
 	switch view := t.Store.View(); {
+	case job.upload != nil:
+		err = t.receiveUpload(ctx, job)
+	case job.Staging.Copy != "":
+		err = t.unpackCopy(ctx, job)
 	case job.backup.Files:
 		err = t.unpackBackup(ctx, job.backup, job.To, job.StagedVolume())
 	case !job.Staging.Drill && nodeReady(view, job.Node): // otherwise no service is stopped, and reading it once is enough
 		err = t.readBackup(ctx, job.backup, io.Discard)
 	}
 	if err != nil {
-		return fmt.Errorf("read backup %s: %w", job.Backup, err)
+		return fmt.Errorf("read %s: %w", job.describeSource(), err)
 	}
 	if job.Staging.Drill {
 		return nil
@@ -241,6 +245,9 @@ func (t *term) load(ctx context.Context, job *restoreJob) error {
 	}
 	if err := t.pipeBackup(ctx, job.backup, func(input io.ReadCloser) error { return t.command(ctx, request, input, io.Discard) }); err != nil {
 		return fmt.Errorf("the restore command failed: %w", err)
+	}
+	if err := t.removeUpload(ctx, job.Restore); err != nil {
+		return environmentError{err}
 	}
 	ended, err := t.stopTask(ctx, task)
 	if killed := ended.Exit != nil && *ended.Exit == exitKilled; err == nil && killed && policy.Type != "" && !job.exits {

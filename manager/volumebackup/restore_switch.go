@@ -57,7 +57,9 @@ func (t *term) conclude(ctx context.Context, ref swarm.Restore) error {
 // must not happen to another node's copy before the switch is recorded.
 func nodeRequest(r swarm.Restore, task swarm.BackupTask) swarm.BackupRequest {
 	request := swarm.BackupRequest{Volume: r.Volume, ID: r.ID, Task: task, Undo: r.Staging.Undo}
-	if r.To == r.Node {
+	if inVolumePath(r) { // without a staged copy and a stamp, the node only checks that the files exist and are unused
+		request.Undo = ""
+	} else if r.To == r.Node {
 		request.Stamp = r.After
 	}
 	return request
@@ -215,7 +217,7 @@ func (t *term) discard(ctx context.Context, r swarm.Restore) error {
 		if tasks := tasksOf(view, r); slices.ContainsFunc(tasks, func(task swarm.Task) bool { return task.Status.State.Live() }) {
 			return cmp.Or(t.desire(ctx, tasks, swarm.DesiredStop), errors.New("its task has not stopped"))
 		}
-		return t.Nodes.ServeBackup(ctx, r.To, nodeRequest(r, swarm.DiscardStaged))
+		return cmp.Or(t.Nodes.ServeBackup(ctx, r.To, nodeRequest(r, swarm.DiscardStaged)), t.removeUpload(ctx, r))
 	})
 	if err != nil {
 		return fmt.Errorf("delete the staged copy of volume %s: %w", r.Volume.Shown(), err)

@@ -1,19 +1,35 @@
 package volumebackup
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// readable reports whether a backup is complete and has a copy that can be read now.
-func readable(view *store.View, backup swarm.Backup) bool {
-	_, hasTarget := view.BackupTarget(backup.Offsite.Target)
-	return backup.Good() && (nodeReady(view, backup.Node) || backup.Offsite.Stored() && hasTarget)
+// copiesOf lists the copies of a volume.
+func copiesOf(view *store.View, volume swarm.VolumeID) copies.List {
+	return copies.Of(volume, view.DataState(volume))
+}
+
+// readableBackups returns the complete backups of a volume that can be read now, oldest first. If slots
+// are given, it returns only those that hold data of any of them.
+func readableBackups(view *store.View, volume swarm.VolumeID, slots swarm.SlotSet) (backups []swarm.Backup) {
+	for _, c := range copiesOf(view, volume).OfKind(copies.Backup).OfSlots(slots).Where(copies.Copy.Readable) {
+		backups = append(backups, c.Backup)
+	}
+	slices.SortFunc(backups, func(a, b swarm.Backup) int { return cmp.Compare(a.ID, b.ID) })
+	return backups
+}
+
+// readableSiblings is siblings without the backups that cannot be read now.
+func readableSiblings(view *store.View, b swarm.Backup) []swarm.Backup {
+	return readableBackups(view, b.Volume, volumeslots.OfBackup(b, view.CopiesOf(b.Volume)))
 }
 
 // readBackup writes the contents of a backup, wherever it is stored, and records a copy that turns

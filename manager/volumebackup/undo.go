@@ -10,59 +10,56 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// An undo is a restore whose staged copy exists already: it is data that a node has set aside. The
-// copy is not touched before the switch, so an undo that fails can be repeated.
+// An undo is a restore whose staged copy exists already: it is data that a node has set aside, or files
+// that a move left or that were found. The copy is not touched before the switch, so an undo that fails
+// can be repeated.
 
-// removalTimeout is how long an undo waits for a node to set aside a volume that was just deleted.
+// removalTimeout is how long a request waits for a node to set aside a volume that was just deleted.
 const removalTimeout = 30 * time.Second
-
-// asideCopy is data that a node has set aside.
-type asideCopy struct {
-	swarm.AsideCopy
-	node swarm.NodeID
-}
 
 // BeginUndo starts bringing back data that was set aside, and returns the record of that restore.
 func (m *Controller) BeginUndo(ctx context.Context, request control.AsideRequest, by string) (swarm.Restore, error) {
-	begun := make(chan swarm.Restore, 1)
-	copies, err := m.findAside(ctx, request)
-	if err == nil {
-		err = m.runOnLeader(ctx, func(ctx context.Context, t *term) error {
-			job, err := t.planUndo(ctx, t.Store.View(), request.Volume, copies)
-			if err != nil {
-				return err
-			}
-			job.By = by
-			begun <- job.Restore
-			return t.launch(ctx, job)
-		})
-	}
+	list := m.listCopies(ctx, request.Volume)
+	r, err := m.beginPlanned(ctx, by, func(ctx context.Context, t *term) (restoreJob, error) {
+		from, found := selectAside(list, request).ForUndo()
+		if !found {
+			return restoreJob{}, errors.New("no such data is set aside: it has expired or was purged, or its node runs an older build; " +
+				"see `gitswarm volume ls` and `gitswarm backup ls`")
+		}
+		view := t.Store.View()
+		job, err := t.planUndo(ctx, view, from)
+		if errors.Is(err, ErrNoNode) && t.Store.Speaks(swarm.ChangeLevel) { // the data goes to the service instead
+			job, err = t.planFrom(ctx, view, control.RestoreRequest{Volume: request.Volume, Copy: from.ID, CopyNode: from.Node}, list)
+		}
+		job.Staging.SkipPreStart = request.SkipPreStart
+		return job, err
+	})
 	if err != nil {
 		return swarm.Restore{}, fmt.Errorf("undo volume %s: %w", m.Store.View().VolumeName(request.Volume).Shown(), err)
 	}
-	return <-begun, nil
+	return r, nil
 }
 
 // PurgeAside deletes data that was set aside, and returns the number of copies.
 func (m *Controller) PurgeAside(ctx context.Context, request control.AsideRequest) (purged int, err error) {
-	copies, err := m.findAside(ctx, request)
+	selected := selectAside(m.listCopies(ctx, request.Volume), request)
 	view := m.Store.View()
-	if err == nil {
-		err = checkIdle(view, request.Volume)
+	err = checkIdle(view, request.Volume)
+	for _, c := range selected.Named(copies.Pending, "") {
+		err = cmp.Or(err, checkReachable(view, c))
 	}
-	for _, c := range copies {
-		if err != nil {
+	for _, c := range selected {
+		if err = cmp.Or(err, checkReachable(view, c)); err != nil {
 			break
 		}
-		if !nodeReady(view, c.node) {
-			err = errAsideUnreachable(view, c.node)
-		} else if err = m.Nodes.ServeBackup(ctx, c.node, swarm.BackupRequest{Volume: c.Volume, ID: c.ID, Task: swarm.ForgetAside}); err == nil {
+		if err = m.Nodes.ServeBackup(ctx, c.Node, swarm.BackupRequest{Volume: c.Volume, ID: c.ID, Task: swarm.ForgetAside}); err == nil {
 			purged++
 		}
 	}
@@ -72,109 +69,97 @@ func (m *Controller) PurgeAside(ctx context.Context, request control.AsideReques
 	return purged, nil
 }
 
-func errAsideUnreachable(view *store.View, node swarm.NodeID) error {
-	return fmt.Errorf("node %s, which has the data, is unreachable; run the command again when it is back", hostname(view, node))
+func selectAside(list copies.List, request control.AsideRequest) copies.List {
+	return list.OfKind(copies.Aside).Where(func(c copies.Copy) bool {
+		return (request.Node == "" || request.Node == c.Node) && (request.ID == "" || request.ID == c.ID)
+	})
 }
 
-// findAside returns the copies that a request selects, the one that was most recently in use first.
-// It asks the nodes, because their reports may not include a deletion from a moment ago.
-func (m *Controller) findAside(ctx context.Context, request control.AsideRequest) (found []asideCopy, err error) {
-	selected := func(node swarm.NodeID) bool { return request.Node == "" || request.Node == node }
-	err = retryFor(ctx, removalTimeout, func() error {
+// checkReachable returns an error if a copy on a node cannot be read now.
+func checkReachable(view *store.View, c copies.Copy) error {
+	switch {
+	case !nodeReady(view, c.Node):
+		return fmt.Errorf("node %s, which has the data, is unreachable; run the command again when it is back", hostname(view, c.Node))
+	case c.ID == copies.Pending:
+		return fmt.Errorf("node %s is still deleting the volume; try again in a moment", hostname(view, c.Node))
+	}
+	return nil
+}
+
+// listCopies is copiesOf with what the nodes have set aside by now. Their reports lack empty copies, and
+// may lack a deletion from a moment ago.
+func (m *Controller) listCopies(ctx context.Context, volume swarm.VolumeID) copies.List {
+	_ = retryFor(ctx, removalTimeout, func() error { // after that, the copy is listed as pending
 		view := m.Store.View()
-		for _, v := range view.CopiesOf(request.Volume) {
-			switch {
-			case v.Dropped.IsZero() || !v.Aside || !selected(v.Node):
-			case nodeReady(view, v.Node):
-				return fmt.Errorf("node %s is still deleting the volume; try again in a moment", hostname(view, v.Node))
-			case request.ID == "":
-				return finalError{errAsideUnreachable(view, v.Node)}
-			}
+		deleting := func(v swarm.KeptVolume) bool { return !v.Dropped.IsZero() && v.Aside && nodeReady(view, v.Node) }
+		if slices.ContainsFunc(view.CopiesOf(volume), deleting) {
+			return errors.New("a node is deleting the volume")
 		}
 		return nil
 	})
-	if err != nil {
-		return nil, err
-	}
-	nodes := slices.DeleteFunc(m.Store.View().Nodes(), func(n swarm.Node) bool { return !selected(n.ID) })
-	lists := make([][]swarm.AsideCopy, len(nodes))
+	state := m.Store.View().DataState(volume)
 	var listing sync.WaitGroup
-	for i, node := range nodes {
-		listing.Go(func() { lists[i] = m.listAside(ctx, node, request.Volume) })
+	for i := range state.Nodes {
+		listing.Go(func() { m.updateAside(ctx, &state.Nodes[i], volume) })
 	}
 	listing.Wait()
-	for i, list := range lists {
-		for _, c := range list {
-			if c.Volume == request.Volume && (request.ID == "" || request.ID == c.ID) {
-				found = append(found, asideCopy{c, nodes[i].ID})
-			}
-		}
-	}
-	// An empty copy never hides data. A standby copy is set aside later than its volume, but has older data.
-	slices.SortStableFunc(found, func(a, b asideCopy) int {
-		return cmp.Or(compareBool(a.Reason == swarm.AsideEmpty, b.Reason == swarm.AsideEmpty),
-			compareBool(a.Reason == swarm.AsideStandby, b.Reason == swarm.AsideStandby), b.Since.Compare(a.Since))
-	})
-	return found, nil
+	return copies.Of(volume, state)
 }
 
-// listAside falls back to the last report of a node that does not respond.
-func (m *Controller) listAside(ctx context.Context, node swarm.Node, volume swarm.VolumeID) []swarm.AsideCopy {
-	if lister := m.extensions().aside; lister != nil && node.State == swarm.NodeReady && node.Description.Level >= swarm.OwnershipLevel {
-		ctx, cancel := context.WithTimeout(ctx, manifestTimeout)
-		defer cancel()
-		if copies, err := lister.AsideCopies(ctx, node.ID, volume); err == nil {
-			return copies
-		}
+// updateAside keeps the last report of a node that does not respond.
+func (m *Controller) updateAside(ctx context.Context, node *swarm.Node, volume swarm.VolumeID) {
+	lister := m.extensions().aside
+	if lister == nil || node.State != swarm.NodeReady || node.Description.Level < swarm.OwnershipLevel {
+		return
 	}
-	return cmp.Or(node.Description.Volumes, &swarm.VolumeReport{}).Aside
+	ctx, cancel := context.WithTimeout(ctx, manifestTimeout)
+	defer cancel()
+	if aside, err := lister.AsideCopies(ctx, node.ID, volume); err == nil {
+		report := *cmp.Or(node.Description.Volumes, &swarm.VolumeReport{Partial: true})
+		report.Aside, node.Description.Volumes = aside, &report
+	}
 }
 
-// planUndo returns the restore that brings back the first of the copies.
-func (t *term) planUndo(ctx context.Context, view *store.View, volume swarm.VolumeID, copies []asideCopy) (job restoreJob, err error) {
-	switch {
-	case !t.Store.Speaks(swarm.OwnershipLevel):
-		return job, errors.New("some managers run an older build; run `gitswarm cluster upgrade`")
-	case len(copies) == 0:
-		return job, errors.New("no such data is set aside: it has expired or was purged, or its node runs an older build; " +
-			"see `gitswarm volume ls` and `gitswarm backup ls`")
-	case !nodeReady(view, copies[0].node):
-		return job, errAsideUnreachable(view, copies[0].node)
+// planUndo returns the restore that makes a copy the volume where it is.
+func (t *term) planUndo(ctx context.Context, view *store.View, from copies.Copy) (job restoreJob, err error) {
+	volume := from.Volume
+	if !t.Store.Speaks(swarm.OwnershipLevel) {
+		return job, errOlderManagers
 	}
-	if err := checkIdle(view, volume); err != nil {
+	if err := cmp.Or(checkReachable(view, from), checkIdle(view, volume)); err != nil {
 		return job, err
-	}
-	from, now := copies[0], t.Store.Now()
-	replaced := ownership.Successor(from.AsideCopy, from.node, view.CopiesOf(volume))
-	if err := view.HoldOn(replaced).Err(view.VolumeName(volume).Shown(), func(id swarm.NodeID) string { return hostname(view, id) }); err != nil {
-		return job, err
-	}
-	job.Restore = swarm.Restore{
-		Volume: volume, ID: nextFreeID(view, volume, now), Node: cmp.Or(replaced.Node, from.node), To: from.node,
-		Phase: swarm.RestorePreparing, Since: now, Staging: swarm.Staging{Began: now, Undo: from.ID},
-	}
-	if from.Reason == swarm.AsideEmpty {
-		job.Staging.Warning = "the volume was empty when it was set aside; if it had data before this undo, another undo brings that back"
-	}
-	if other := recordOn(view, volume, from.node); other.Current() && other.Slots != "" && other.Node != replaced.Node {
-		return job, fmt.Errorf("node %s now has the copy of %s; move that away first: gitswarm volume move %s NODE --from %[1]s",
-			hostname(view, from.node), volumeslots.Describe(other.Slots), view.VolumeName(volume).Shown())
-	}
-	if t.Store.Speaks(swarm.ReplicaLevel) {
-		job.Slots = cmp.Or(replaced.Slots, from.Slots)
 	}
 	owner := view.VolumeOwner(volume)
 	services, err := t.mountingServices(ctx, view, owner, volume)
 	if err != nil {
 		return job, err
 	}
+	replaced, now := successorOf(view, from, services), t.Store.Now()
+	if err := view.HoldOn(replaced).Err(view.VolumeName(volume).Shown(), func(id swarm.NodeID) string { return hostname(view, id) }); err != nil {
+		return job, err
+	}
+	job.from, job.Restore = from, swarm.Restore{
+		Volume: volume, ID: nextFreeID(view, volume, now), Node: cmp.Or(replaced.Node, from.Node), To: from.Node,
+		Phase: swarm.RestorePreparing, Since: now, Staging: swarm.Staging{Began: now, Undo: from.ID},
+	}
+	if from.Kind != copies.Aside || t.Store.Speaks(swarm.ChangeLevel) {
+		job.Staging.Copy = from.ID
+	}
+	if from.Defect == copies.Empty {
+		job.Staging.Warning = "the volume was empty when it was set aside; if it had data before this undo, another undo brings that back"
+	}
+	if other := recordOn(view, volume, from.Node); other.Current() && other.Slots != "" && other.Node != replaced.Node {
+		return job, fmt.Errorf("node %s now has the copy of %s; move that away first: gitswarm volume move %s NODE --from %[1]s",
+			hostname(view, from.Node), volumeslots.Describe(other.Slots), view.VolumeName(volume).Shown())
+	}
+	if t.Store.Speaks(swarm.ReplicaLevel) {
+		job.Slots = cmp.Or(replaced.Slots, from.Slots)
+	}
 	if len(services) > 0 {
 		job.Service, job.service = swarm.NewServiceID(owner, services[0].Name), services[0]
 	}
-	if t.tasks() != nil && job.Service != "" && job.Node != job.To { // the service has to move
-		if err := t.place(ctx, view, &job); err != nil {
-			return job, err
-		}
+	if err := t.checkUndoNode(ctx, view, job, replaced); err != nil {
+		return job, err
 	}
 	stampStaged(view, &job.Restore, swarm.Backup{Stamp: from.Stamp})
 	job.After.Replaces = ""
@@ -182,6 +167,36 @@ func (t *term) planUndo(ctx context.Context, view *store.View, volume swarm.Volu
 		job.After.Replaces = replaced.Stamp.UID
 	}
 	return job, t.checkNoJobs(view, volume, job.Node)
+}
+
+// checkUndoNode returns an error if the job's service would have to start on a node that does not suit it.
+// Deleted data comes back there anyway unless it can go to a better node.
+func (t *term) checkUndoNode(ctx context.Context, view *store.View, job restoreJob, replaced swarm.KeptVolume) error {
+	if t.tasks() == nil || job.Service == "" || replaced.Node == job.To {
+		return nil
+	}
+	err := t.place(ctx, view, &job)
+	if err == nil || replaced.Node != "" {
+		return err
+	}
+	if job.To = ""; job.service.Mode.PerNode() || !t.Store.Speaks(swarm.ChangeLevel) || t.place(ctx, view, &job) != nil {
+		return nil
+	}
+	return err
+}
+
+// successorOf returns the record of the data that a copy would replace, or the zero value.
+func successorOf(view *store.View, from copies.Copy, services []swarm.Service) swarm.KeptVolume {
+	aside := swarm.AsideCopy{Stamp: from.Stamp, Slots: from.Slots, Since: from.Aside.Since}
+	if from.Kind != copies.Aside && slices.ContainsFunc(services, func(s swarm.Service) bool { return s.Mode.PerNode() }) {
+		aside.Since = view.Now() // the data of other nodes is their own
+	}
+	return ownership.Successor(aside, from.Node, view.CopiesOf(from.Volume))
+}
+
+// inVolumePath reports whether a restore takes files that are already where the node keeps the volume.
+func inVolumePath(r swarm.Restore) bool {
+	return r.Staging.Undo == string(copies.Moved) || r.Staging.Undo == string(copies.Found)
 }
 
 // stageUndo stops the services that use the volume, and begins the switch.
