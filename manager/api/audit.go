@@ -40,7 +40,7 @@ var auditedReads = []string{"download-volume-backup", "get-webhook"}
 // texts are hidden: they may hold secrets.
 var auditedFields = []string{
 	// Objects.
-	"availability", "backup", "branch", "environment", "expose", "from", "generate", "host", "hosts", "id", "kind", "name",
+	"availability", "backup", "branch", "copy", "copy_node", "environment", "expose", "from", "generate", "host", "hosts", "id", "kind", "name",
 	"network", "node", "nodes", "path", "plan", "preview", "receiver", "ref", "registry", "remove", "replicas",
 	"repository", "role", "rule", "service", "services", "source", "stack", "stacks", "target", "to",
 	"token", "value", "volume",

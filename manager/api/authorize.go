@@ -114,6 +114,8 @@ func (s *Server) limitBody(w http.ResponseWriter, r *http.Request, operation str
 		limit = maxBackupBytes
 	case "upload-image-blob":
 		limit = maxImageBlobBytes
+	case "restore-volume-file":
+		limit = maxRestoreFileBytes
 	}
 	r.Body = http.MaxBytesReader(w, r.Body, limit)
 }

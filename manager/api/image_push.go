@@ -37,11 +37,14 @@ func (in *imageBlobInput) Resolve(request huma.Context) []error {
 	return nil
 }
 
-// Read reads the body. An upload may take any time, as long as it makes progress.
-func (in *imageBlobInput) Read(p []byte) (int, error) {
-	_ = in.request.SetReadDeadline(time.Now().Add(blobIdleTimeout)) // not every connection supports deadlines
-	n, err := in.request.BodyReader().Read(p)
-	_ = in.request.SetReadDeadline(time.Time{})
+// streamedBody reads a request's body. An upload may take any time, as long as it makes progress.
+type streamedBody struct{ request huma.Context }
+
+// Read implements io.Reader.
+func (b streamedBody) Read(p []byte) (int, error) {
+	_ = b.request.SetReadDeadline(time.Now().Add(blobIdleTimeout)) // not every connection supports deadlines
+	n, err := b.request.BodyReader().Read(p)
+	_ = b.request.SetReadDeadline(time.Time{})
 	return n, err
 }
 
@@ -73,10 +76,10 @@ func (s *Server) uploadImageBlob(ctx context.Context, in *imageBlobInput) (*body
 	if in.Size > maxImageBlobBytes {
 		return nil, Fail(http.StatusRequestEntityTooLarge, "a layer is larger than 32 GiB", "keep large data in a volume")
 	}
-	var content io.Reader = in
+	var content io.Reader = streamedBody{in.request}
 	if in.Encoding == "gzip" {
 		var err error
-		if content, err = gzip.NewReader(in); err != nil {
+		if content, err = gzip.NewReader(content); err != nil {
 			return nil, Invalid("decompress the request: "+err.Error(), "")
 		}
 	}

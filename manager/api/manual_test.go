@@ -37,7 +37,7 @@ func commandsByOperation() map[string][]string {
 		"suspend": {"stack suspend"}, "resume": {"stack resume"}, "rebalance": {"stack rebalance"}, "exec": {"exec"}, "run": {"run"}, "start-run": nil, "trace-path": {"network check"},
 		"add-source": {"source add"}, "set-source": {"source set"}, "remove-source": {"source rm"}, "purge-source": {"source rm --purge"}, "get-webhook": {"source webhook"},
 		"list-volume-backups": {"backup ls"}, "back-up-volume": {"volume backup"}, "remove-volume-backup": {"backup rm"}, "list-volume-restores": nil, "restore-volume": {"volume restore"},
-		"plan-volume-restore": {"volume restore"}, "cancel-volume-restore": {"volume restore"}, "download-volume-backup": {"backup download"},
+		"plan-volume-restore": {"volume restore"}, "restore-volume-file": {"volume restore"}, "cancel-volume-restore": {"volume restore"}, "download-volume-backup": {"backup download"},
 		"list-backup-targets": {"backup target ls"}, "set-backup-target": {"backup target add", "backup target set"},
 		"remove-backup-target": {"backup target rm"}, "get-backup-key": {"backup target key"},
 		"sync-volume": {"volume sync"}, "fail-over-volume": {"volume failover"},

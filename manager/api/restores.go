@@ -22,14 +22,20 @@ type volumeRestoreBody struct {
 	Replicas     string `json:"replicas,omitempty" maxLength:"512" pattern:"^[1-9][0-9]{0,3}([-,][1-9][0-9]{0,3})*$" doc:"numbers of the replicas to restore, as in the plan; defaults to those of the backup"`
 	SkipVerify   bool   `json:"skip_verify,omitempty" doc:"switch to the restored data without starting the service on it first"`
 	AllowPreview bool   `json:"allow_preview,omitempty" doc:"allow restoring another volume's backup into a preview"`
+	SkipPreStart bool   `json:"skip_pre_start,omitempty" doc:"do not run pre_start on the restored data"`
+
+	Copy     string `json:"copy,omitempty" maxLength:"64" doc:"in place of backup: the ID of a copy of any kind"`
+	CopyNode string `json:"copy_node,omitempty" maxLength:"255" doc:"node that has the copy, if several have one with its ID; defaults to node"`
+	AnyCopy  bool   `json:"any_copy,omitempty" doc:"without backup and copy: if the volume's data is lost, take its newest copy of any kind"`
 }
 
 func (s *Server) restoreRoutes(to router) {
 	add(to, reading("list-volume-restores", "/v1/volumes/restores", "List volume restores from the last 24 hours, oldest first"), s.listRestores)
-	add(to, acting("restore-volume", "/v1/volumes/restores", "Restore a volume from a backup"), s.restoreVolume)
-	add(to, acting("plan-volume-restore", "/v1/volumes/restores/plan", "Show which backup a restore would use, and any newer copies"), s.planRestore)
+	add(to, acting("restore-volume", "/v1/volumes/restores", "Restore a volume from a backup or another copy"), s.restoreVolume)
+	add(to, acting("plan-volume-restore", "/v1/volumes/restores/plan", "Show which copy a restore would use, and any newer ones"), s.planRestore)
 	add(to, acting("cancel-volume-restore", "/v1/volumes/restores/cancel", "Cancel the restore of a volume"), s.cancelRestore)
 	s.backupDownloadRoute(to)
+	s.restoreFileRoute(to)
 }
 
 func (s *Server) listRestores(ctx context.Context, in *struct {
@@ -49,7 +55,16 @@ func (s *Server) listRestores(ctx context.Context, in *struct {
 func (s *Server) restoreRequest(in volumeRestoreBody) (control.RestoreRequest, error) {
 	request := control.RestoreRequest{
 		Volume: s.volumeID(in.Volume), Backup: in.Backup, SkipVerify: in.SkipVerify, AllowPreview: in.AllowPreview,
-		Slots: swarm.NewSlotSet(swarm.SlotSet(in.Replicas).List()...),
+		Slots: swarm.NewSlotSet(swarm.SlotSet(in.Replicas).List()...), SkipPreStart: in.SkipPreStart, Copy: in.Copy, AnyCopy: in.AnyCopy,
+	}
+	if in.Backup != "" && in.Copy != "" {
+		return request, Invalid("the request names both a backup and a copy", "set only one of them")
+	}
+	if in.CopyNode != "" {
+		node, err := s.node(in.CopyNode)
+		if request.CopyNode = node.ID; err != nil {
+			return request, err
+		}
 	}
 	if in.From != "" {
 		request.From = s.volumeID(in.From)
@@ -85,12 +100,17 @@ func (s *Server) planRestore(ctx context.Context, in *struct{ Body volumeRestore
 	}
 	snap := s.snapshot(ctx).Snapshot
 	restore := status.RestoreOf(snap, plan.Restore)
-	view := RestorePlan{Volume: restore.Volume, Backup: status.BackupOf(snap, plan.Backup), Node: restore.Node, Newer: []NewerCopy{}}
-	view.Replicas, view.Waits = restore.Replicas, plan.Waits
-	for _, step := range plan.Next {
-		view.Next = append(view.Next, RestoreStep{Replicas: string(step.Slots), Backup: status.BackupOf(snap, step.Backup)})
+	view := RestorePlan{Volume: restore.Volume, Node: restore.Node, Newer: []NewerCopy{}}
+	view.Replicas, view.Waits, view.Replaces = restore.Replicas, plan.Waits, snap.Hostname(plan.Replaces)
+	if view.Backup, view.Copy = s.plannedSource(snap, plan.Copy); plan.Failover {
+		view.Copy.FailoverFrom = string(plan.Copy.Record.Node)
 	}
-	if request.Backup == "" {
+	for _, step := range plan.Next {
+		next := RestoreStep{Replicas: string(step.Slots), Replaces: snap.Hostname(step.Replaces)}
+		next.Backup, next.Copy = s.plannedSource(snap, step.Copy)
+		view.Next = append(view.Next, next)
+	}
+	if request.Backup == "" && request.Copy == "" {
 		view.Note = restore.Note
 	}
 	for _, c := range plan.Newer {
@@ -99,6 +119,17 @@ func (s *Server) planRestore(ctx context.Context, in *struct{ Body volumeRestore
 		}
 	}
 	return answer(view)
+}
+
+// plannedSource returns the API view of what a restore reads: a backup, or else another copy.
+func (s *Server) plannedSource(snap status.Snapshot, c copies.Copy) (status.Backup, *control.PlannedCopy) {
+	if c.Kind == copies.Backup {
+		return status.BackupOf(snap, c.Backup), nil
+	}
+	return status.Backup{}, &control.PlannedCopy{
+		Volume: s.volumeName(c.Volume), ID: c.ID, Kind: string(c.Kind), Node: string(c.Node), Hostname: snap.Hostname(c.Node),
+		Taken: c.Taken, Size: c.Size, Defect: string(c.Defect),
+	}
 }
 
 func newerCopy(snap status.Snapshot, c copies.Copy) NewerCopy {

@@ -18,6 +18,8 @@ type asideBody struct {
 	Volume string `json:"volume" minLength:"1" maxLength:"512" doc:"STACK/VOLUME"`
 	Node   string `json:"node,omitempty" maxLength:"255" doc:"ID or hostname of the node that has the data"`
 	ID     string `json:"id,omitempty" maxLength:"64" doc:"selects one of several copies"`
+
+	SkipPreStart bool `json:"skip_pre_start,omitempty" doc:"for an undo: do not run pre_start on the data"`
 }
 
 func (s *Server) undoRoutes(to router) {
@@ -31,7 +33,7 @@ func (s *Server) listAside(ctx context.Context, _ *none) (*body[[]AsideCopy], er
 }
 
 func (s *Server) asideRequest(in asideBody) (control.AsideRequest, error) {
-	request := control.AsideRequest{Volume: s.volumeID(in.Volume), ID: in.ID}
+	request := control.AsideRequest{Volume: s.volumeID(in.Volume), ID: in.ID, SkipPreStart: in.SkipPreStart}
 	if in.Node == "" {
 		return request, nil
 	}

@@ -51,11 +51,14 @@ func failoverCommand(a *cli.App) *cobra.Command {
 	cmd.Flags().StringVar(&request.Node, "node", "", "node that holds the volume, if several nodes have a volume with this name")
 	cmd.Flags().BoolVar(&request.DryRun, "dry-run", false, "only state what would happen")
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not prompt for confirmation")
-	cmd.Flags().DurationVar(&timeout, "timeout", 10*time.Minute, "maximum time to wait for the services after the failover")
+	cmd.Flags().DurationVar(&timeout, "timeout", failoverTimeout, "maximum time to wait for the services after the failover")
 	return cmd
 }
 
-const failoverPath = "/v1/volumes/failover"
+const (
+	failoverPath    = "/v1/volumes/failover"
+	failoverTimeout = 10 * time.Minute
+)
 
 func failOver(ctx context.Context, a *cli.App, request failoverRequest, yes bool, timeout time.Duration) error {
 	client, err := a.Client()

@@ -1,10 +1,10 @@
 package volume
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"slices"
 	"time"
@@ -13,66 +13,107 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/control"
-	"github.com/gitswarm/gitswarm/internal/util/bytesize"
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/status"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // restoreRequest omits the options that are not set, because an older daemon would reject them.
 type restoreRequest struct {
 	Volume       string `json:"volume"`
 	Backup       string `json:"backup,omitempty"`
+	Copy         string `json:"copy,omitempty"`
+	CopyNode     string `json:"copy_node,omitempty"`
+	AnyCopy      bool   `json:"any_copy,omitempty"`
 	Node         string `json:"node,omitempty"`
 	From         string `json:"from,omitempty"`
 	Replicas     string `json:"replicas,omitempty"`
 	SkipVerify   bool   `json:"skip_verify,omitempty"`
+	SkipPreStart bool   `json:"skip_pre_start,omitempty"`
 	AllowPreview bool   `json:"allow_preview,omitempty"`
 }
+
+const skipPreStartUsage = "do not run pre_start on the restored data, for example to get back from a bad migration"
 
 func restoreCommand(a *cli.App) *cobra.Command {
 	var request restoreRequest
 	var dryRun, cancel bool
+	var file string
 	cmd := &cobra.Command{
-		Use: "restore STACK/VOLUME [BACKUP]", Short: "Restore a volume from a backup", Args: cobra.RangeArgs(1, 2),
-		Long: "Restore a volume from a backup, by default the latest successful one. The command first shows which\n" +
-			"backup it takes, and whether a newer copy of the data exists.\n\n" +
+		Use: "restore STACK/VOLUME [COPY]", Short: "Restore a volume from a backup, another copy or a file", Args: cobra.RangeArgs(1, 2),
+		Long: "Bring back a volume's data. COPY is an ID that `gitswarm volume inspect` lists: that of a backup or of data\n" +
+			"that was set aside, or standby, moved or found. The default is the latest backup or, if the volume is lost,\n" +
+			"missing or deleted, its newest copy of any kind. The command first shows which copy it takes, and whether\n" +
+			"a newer one exists. With --file, it restores a file from `gitswarm backup download`.\n\n" +
 			"gitswarm first stops the services that use the volume, restores the backup into a separate copy, and checks\n" +
 			"that the service starts on that copy. Clients cannot reach the service meanwhile. Only then does the\n" +
 			"copy replace the volume, and the node keeps the previous contents for one day. If the restore fails or\n" +
 			"is canceled, the volume is unchanged. If the volume's node is lost, the service moves to another node.\n" +
-			"The restore continues even if you interrupt the command.\n\n" +
-			"If replicas have their own copies, each gets its own backup, one after the other while the command runs. If\n" +
-			"some have lost their data, only those are restored. --backup restores the replicas that the backup belongs to.\n\n" +
+			"The restore continues even if you interrupt the command, except during an upload.\n\n" +
+			"If replicas have their own data, each gets its own copy, one after the other while the command runs. If\n" +
+			"some have lost their data, only those are restored. COPY restores the replicas that it belongs to.\n\n" +
 			"If a service started again with an empty volume, for example after `gitswarm volume abandon`, the newest\n" +
 			"backups do not contain the earlier data. For one day, the command therefore selects the latest backup of\n" +
-			"the earlier data by default. To restore a newer backup, select it with --backup. After that day, if there\n" +
-			"are backups from both before and after, you must choose one with --backup.",
+			"the earlier data by default. After that day, if there are backups from both before and after, you must\n" +
+			"name one.",
 		Example: "  gitswarm volume restore shop/data --dry-run\n  gitswarm volume restore shop/data\n" +
-			"  gitswarm volume restore shop/data 20261221-031500 --node w2\n  gitswarm volume restore staging/data --from shop/data",
+			"  gitswarm volume restore shop/data 20261221-031500 --node w2\n  gitswarm volume restore shop/data standby\n" +
+			"  gitswarm volume restore shop/data --file shop.sql\n  gitswarm volume restore staging/data --from shop/data",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 2 {
-				if request.Backup != "" {
-					return errors.New("name the backup once: as BACKUP or with --backup")
+				if request.Backup != "" || file != "" {
+					return errors.New("name the backup once: as COPY, with --backup or with --file")
 				}
-				request.Backup = args[1]
+				request.Copy = args[1]
 			}
-			if request.Volume = args[0]; cancel {
+			switch request.Volume = args[0]; {
+			case cancel:
 				return cli.PostAndShow(a, cmd, "/v1/volumes/restores/cancel", map[string]string{"volume": args[0]})
+			case cmd.Flags().Changed("file"):
+				return restoreFile(cmd.Context(), a, request, file)
 			}
 			return runRestore(cmd.Context(), a, request, dryRun)
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&request.Backup, "backup", "", "ID of the backup to restore, like BACKUP (default: the latest successful backup)")
-	flags.StringVar(&request.Node, "node", "", "node to restore the volume on (default: its current node)")
-	flags.StringVar(&request.From, "from", "", "restore a backup of another `STACK/VOLUME`")
+	flags.StringVar(&request.Backup, "backup", "", "ID of the backup to restore, like COPY")
+	flags.StringVar(&file, "file", "", "restore the downloaded backup at `PATH`, or - for standard input")
+	flags.StringVar(&request.Node, "node", "", "node to restore the volume on (default: its current node), or the one that has COPY")
+	flags.StringVar(&request.Replicas, "replica", "", "restore only the replica with this `NUMBER`")
+	flags.StringVar(&request.From, "from", "", "restore a copy of another `STACK/VOLUME`")
 	flags.BoolVar(&request.SkipVerify, "skip-verify", false, "switch to the restored data without starting the service on it first")
+	flags.BoolVar(&request.SkipPreStart, "skip-pre-start", false, skipPreStartUsage)
 	flags.BoolVar(&request.AllowPreview, "allow-preview", false, "with --from: allow restoring into a pull request preview")
-	flags.BoolVar(&dryRun, "dry-run", false, "only show which backup would be restored, and any newer copies")
+	flags.BoolVar(&dryRun, "dry-run", false, "only show which copy would be restored, and any newer ones")
 	flags.BoolVar(&cancel, "cancel", false, "cancel the restore that is in progress")
-	cmd.MarkFlagsMutuallyExclusive("cancel", "dry-run")
+	cmd.MarkFlagsMutuallyExclusive("cancel", "dry-run", "file")
+	cmd.MarkFlagsMutuallyExclusive("file", "backup")
+	cmd.MarkFlagsMutuallyExclusive("file", "from")
 	return a.ListFlags(cmd)
+}
+
+// planRestore asks for a plan. For an older daemon, which restores only backups, it changes the request.
+func planRestore(ctx context.Context, client *cli.Client, request *restoreRequest) (plan control.RestorePlan, err error) {
+	request.AnyCopy = true
+	err = client.Post(ctx, "/v1/volumes/restores/plan", request, &plan)
+	if failed, _ := errors.AsType[*failure.Failure](err); failed == nil || failed.Status != http.StatusNotFound && failed.Status != http.StatusUnprocessableEntity {
+		return plan, err
+	}
+	older := *request
+	older.Backup, older.Copy, older.AnyCopy = cmp.Or(request.Backup, request.Copy), "", false
+	again := client.Post(ctx, "/v1/volumes/restores/plan", older, &plan)
+	if again != nil && request.Copy != "" && !isNotFound(again) {
+		return plan, err
+	}
+	*request = older
+	return plan, again
+}
+
+func isNotFound(err error) bool {
+	failed, ok := errors.AsType[*failure.Failure](err)
+	return ok && failed.Status == http.StatusNotFound
 }
 
 func runRestore(ctx context.Context, a *cli.App, request restoreRequest, dryRun bool) error {
@@ -80,40 +121,87 @@ func runRestore(ctx context.Context, a *cli.App, request restoreRequest, dryRun 
 	if err != nil {
 		return err
 	}
-	var plan control.RestorePlan
-	err = client.Post(ctx, "/v1/volumes/restores/plan", request, &plan)
-	switch failed, _ := errors.AsType[*failure.Failure](err); {
-	case failed != nil && failed.Status == http.StatusNotFound && !dryRun: // an older daemon; any other cause recurs below
+	plan, err := planRestore(ctx, client, &request)
+	switch {
+	case isNotFound(err) && !dryRun: // a daemon without plans; any other cause recurs below
+		plan.Backup.ID, plan.Replicas = request.Backup, request.Replicas
 	case err != nil:
 		return err
 	case dryRun:
 		return a.Show(plan, func(bool) { showRestorePlan(a.Stdout, "would restore", plan, time.Now()) })
 	default:
 		showRestorePlan(a.Stderr, "restoring", plan, time.Now())
-		request.Backup, request.Replicas = plan.Backup.ID, plan.Replicas
 	}
-	restore, err := restoreOnce(ctx, a, client, request)
-	done := []status.Restore{restore}
-	for i := 0; err == nil && i < len(plan.Next); i++ {
-		request.Backup, request.Replicas = plan.Next[i].Backup.ID, plan.Next[i].Replicas
-		fmt.Fprintf(a.Stderr, "restoring %s%s\n", plan.Volume, ofReplicas(request.Replicas))
-		if restore, err = restoreOnce(ctx, a, client, request); err != nil {
-			err = fmt.Errorf("%w\nthe earlier replicas are restored; to continue, run `gitswarm volume restore %s --backup %s`", err, plan.Volume, request.Backup)
+	if plan.Copy != nil && plan.Copy.FailoverFrom != "" {
+		failover := failoverRequest{Volume: plan.Volume, Node: plan.Copy.FailoverFrom, DryRun: true}
+		if client.Post(ctx, failoverPath, failover, new(control.FailoverPlan)) == nil { // otherwise this volume is copied alone
+			return restoreByFailover(ctx, a, plan)
+		}
+	}
+	first := control.RestoreStep{Replicas: plan.Replicas, Backup: plan.Backup, Copy: plan.Copy, Replaces: plan.Replaces}
+	steps := append([]control.RestoreStep{first}, plan.Next...)
+	var done []status.Restore
+	for i, step := range steps {
+		if i > 0 {
+			fmt.Fprintf(a.Stderr, "restoring %s%s\n", plan.Volume, ofReplicas(step.Replicas))
+		}
+		restore, err := restoreOnce(ctx, a, client, request.forStep(step))
+		if err != nil && i > 0 {
+			return fmt.Errorf("%w\nthe earlier replicas are restored; to continue, run `gitswarm volume restore %s %s`", err, plan.Volume, stepArguments(step))
+		} else if err != nil {
+			return err
 		}
 		done = append(done, restore)
 	}
-	if err != nil {
-		return err
-	}
-	return a.Show(restore, func(bool) {
-		for _, r := range done {
-			fmt.Fprintf(a.Stdout, "volume %s%s restored from backup %s\n", r.Volume, ofReplicas(r.Replicas), r.Backup)
-		}
-		if slices.ContainsFunc(plan.Newer, func(c control.NewerCopy) bool { return c.Kind == "volume" && c.Reachable }) {
-			fmt.Fprintf(a.Stderr, "to bring the previous data back within a day, run `gitswarm volume undo %s`%s\n",
-				restore.Volume, cli.Pick(len(done) > 1, " with --node for each replica's node", ""))
+	return a.Show(done[len(done)-1], func(bool) {
+		for i, r := range done {
+			showRestored(ctx, a, r, steps[i].Replaces)
 		}
 	})
+}
+
+// forStep returns the request that restores exactly the copy which the plan has shown.
+func (r restoreRequest) forStep(step control.RestoreStep) restoreRequest {
+	r.Backup, r.Copy, r.AnyCopy, r.Replicas = step.Backup.ID, "", false, step.Replicas
+	if step.Copy != nil {
+		r.Copy, r.CopyNode = step.Copy.ID, step.Copy.Node
+	}
+	return r
+}
+
+func stepArguments(step control.RestoreStep) string {
+	if step.Copy != nil {
+		return step.Copy.ID + " --replica " + step.Replicas
+	}
+	return "--backup " + step.Backup.ID
+}
+
+// restoreByFailover brings up the standby copy of a volume whose node is lost.
+func restoreByFailover(ctx context.Context, a *cli.App, plan control.RestorePlan) error {
+	progress := *a
+	progress.Stdout, progress.Output = a.Stderr, ""
+	if err := failOver(ctx, &progress, failoverRequest{Volume: plan.Volume, Node: plan.Copy.FailoverFrom}, true, failoverTimeout); err != nil {
+		return err
+	}
+	restore := status.Restore{
+		Volume: plan.Volume, Copy: plan.Copy.ID, Phase: swarm.RestoreDone.String(), Since: time.Now().UTC(), Node: plan.Node, Replicas: plan.Replicas,
+	}
+	return a.Show(restore, func(bool) { showRestored(ctx, a, restore, "") })
+}
+
+// showRestored reports a finished restore, which has set aside intact data if replaced names a node.
+func showRestored(ctx context.Context, a *cli.App, r status.Restore, replaced string) {
+	fmt.Fprintf(a.Stdout, "volume %s%s restored from %s\n", r.Volume, ofReplicas(r.Replicas), restoredFrom(r))
+	if replaced != "" {
+		fmt.Fprintf(a.Stderr, "to bring the previous data back within a day, run `%s`\n", undoAdvice(ctx, a, r, replaced))
+	}
+}
+
+func restoredFrom(r status.Restore) string {
+	if id := cmp.Or(r.Copy, r.Undo); id != "" {
+		return copies.Describe(id)
+	}
+	return "backup " + r.Backup
 }
 
 // restoreOnce runs one restore to its end.
@@ -121,86 +209,22 @@ func restoreOnce(ctx context.Context, a *cli.App, client *cli.Client, request re
 	if err := client.Post(ctx, "/v1/volumes/restores", request, &restore); err != nil {
 		return restore, err
 	}
-	if restore, err = awaitRestore(ctx, a, client, restore); err != nil {
+	return finishRestore(ctx, a, client, "restore", restore)
+}
+
+// finishRestore waits for a restore that has begun, and returns an error unless it has succeeded.
+func finishRestore(ctx context.Context, a *cli.App, client *cli.Client, verb string, restore status.Restore) (status.Restore, error) {
+	restore, err := awaitRestore(ctx, a, client, restore)
+	if err != nil {
 		return restore, err
 	}
-	if restore.Phase == "failed" {
-		return restore, fmt.Errorf("restore volume %s%s: %s", restore.Volume, ofReplicas(restore.Replicas), restore.Problem)
-	}
-	if restore.Warning != "" {
+	if restore.Warning != "" && restore.Phase != "failed" {
 		fmt.Fprintln(a.Stderr, "warning:", restore.Warning)
 	}
+	if restore.Phase == "failed" || restore.Problem != "" {
+		return restore, fmt.Errorf("%s volume %s%s: %s", verb, restore.Volume, ofReplicas(restore.Replicas), restore.Problem)
+	}
 	return restore, nil
-}
-
-func showRestorePlan(w io.Writer, verb string, plan control.RestorePlan, now time.Time) {
-	backup, name := plan.Backup, plan.Backup.ID
-	if backup.Volume != plan.Volume {
-		name += " of " + backup.Volume
-	}
-	fmt.Fprintf(w, "%s %s on %s from backup %s, taken %s (%s, on %s)\n",
-		verb, plan.Volume+ofReplicas(plan.Replicas), plan.Node, name, cli.Ago(now, backup.Began), bytesize.Text(backup.Size), cli.OrDash(backup.Where))
-	if plan.Note != "" {
-		fmt.Fprintln(w, plan.Note)
-	}
-	if backup.Drill != nil && backup.Drill.Problem != "" {
-		fmt.Fprintln(w, "warning: the backup failed its restore drill:", backup.Drill.Problem)
-	}
-	for _, newer := range plan.Newer {
-		fmt.Fprintln(w, "newer:", describeNewerCopy(newer, plan, now))
-	}
-	if len(plan.Newer) == 0 {
-		fmt.Fprintln(w, "no newer copy exists")
-	}
-	if plan.Waits != "" {
-		fmt.Fprintln(w, "the restore has to wait:", plan.Waits)
-	}
-	for _, step := range plan.Next {
-		fmt.Fprintf(w, "then %s%s from backup %s, taken %s\n", plan.Volume, ofReplicas(step.Replicas), step.Backup.ID, cli.Ago(now, step.Backup.Began))
-	}
-	if backup.Volume != plan.Volume { // the lines above are about the source
-		fmt.Fprintf(w, "the restore replaces any current data of %s, and sets it aside for a day\n", plan.Volume)
-	}
-}
-
-// describeNewerCopy says where a copy is, and how to use it instead of the backup.
-func describeNewerCopy(c control.NewerCopy, plan control.RestorePlan, now time.Time) string {
-	source, age, where := plan.Backup.Volume, "", " on "+c.Node
-	if c.Taken != nil {
-		age = cli.Ago(now, *c.Taken)
-	}
-	if c.Node == "" {
-		where = " off-site"
-	}
-	hasCurrent := slices.ContainsFunc(plan.Newer, func(c control.NewerCopy) bool { return c.Kind == "volume" && c.Reachable })
-	var what, advice string
-	switch c.Kind {
-	case "volume":
-		what, advice = "the current data of "+source+where, "the restore sets it aside for a day"
-	case "backup":
-		what, advice = fmt.Sprintf("backup %s from %s%s", c.Backup, age, where), "to restore it, pass --backup "+c.Backup
-	case "standby":
-		what, advice = "the standby copy from "+age+where, "to use it, run `gitswarm volume failover "+source+"`"
-		if hasCurrent {
-			advice = "the next sync replaces it with the restored data"
-		}
-	case "moved":
-		what, advice = "the copy that a move left "+age+where, "to use it, run `gitswarm volume adopt "+source+" --node "+c.Node+"`"
-		if hasCurrent { // an adoption is refused while that is intact
-			advice = "the current data is newer"
-		}
-	default:
-		what, advice = "a copy of unknown age"+where, "to use it, run `gitswarm volume adopt "+source+" --node "+c.Node+"`"
-	}
-	switch {
-	case !c.Reachable && c.Kind == "volume" && source == plan.Volume:
-		return what + ", which is unreachable; if the node returns after the restore, it sets that data aside for a day"
-	case !c.Reachable:
-		return what + ", which is unreachable"
-	case source != plan.Volume && c.Kind != "backup":
-		return what
-	}
-	return what + "; " + advice
 }
 
 // restoreOutage is how long awaitRestore tolerates errors. A restore outlasts a leader change.

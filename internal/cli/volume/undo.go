@@ -5,13 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/status"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // asideRequest selects data that was set aside.
@@ -19,6 +22,8 @@ type asideRequest struct {
 	Volume string `json:"volume"`
 	Node   string `json:"node,omitempty"`
 	ID     string `json:"id,omitempty"`
+
+	SkipPreStart bool `json:"skip_pre_start,omitempty"`
 }
 
 func undoCommand(a *cli.App) *cobra.Command {
@@ -27,7 +32,7 @@ func undoCommand(a *cli.App) *cobra.Command {
 		Use: "undo STACK/VOLUME [ID]", Short: "Bring back a deleted volume, or the data from before a restore", Args: cobra.RangeArgs(1, 2),
 		Long: "Bring back data that was set aside within the last day: a volume that was deleted, pruned, abandoned or has\n" +
 			"expired, or the data that a restore or failover replaced. `gitswarm volume ls` lists such data. Without an\n" +
-			"ID, the command takes the data that was set aside last.\n\n" +
+			"ID, the command takes the data that was most recently in use.\n\n" +
 			"If the volume has data now, its services stop briefly and that data is set aside in turn, so another undo\n" +
 			"brings it back. The command returns when the data is in place and its service has started.",
 		Example: "  gitswarm volume undo shop/data\n  gitswarm volume undo shop/data 20261221-031500",
@@ -39,6 +44,7 @@ func undoCommand(a *cli.App) *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&request.Node, "node", "", "node that has the data, if several nodes have some")
+	cmd.Flags().BoolVar(&request.SkipPreStart, "skip-pre-start", false, skipPreStartUsage)
 	return a.ListFlags(cmd)
 }
 
@@ -51,16 +57,38 @@ func runUndo(ctx context.Context, a *cli.App, request asideRequest) error {
 	if err := client.Post(ctx, "/v1/volumes/undo", request, &restore); err != nil {
 		return err
 	}
-	if restore, err = awaitRestore(ctx, a, client, restore); err != nil {
+	if restore, err = finishRestore(ctx, a, client, "undo", restore); err != nil {
 		return err
 	}
-	if restore.Phase == "failed" {
-		return fmt.Errorf("undo volume %s: %s", restore.Volume, restore.Problem)
+	return a.Show(restore, func(bool) {
+		fmt.Fprintf(a.Stdout, "volume %s is back on %s, with %s\n", restore.Volume, restore.Node, restoredFrom(restore))
+	})
+}
+
+// asideTimeout is how long undoAdvice waits for a node to report data that it has to set aside.
+const asideTimeout = 15 * time.Second
+
+// undoAdvice returns the command that brings back the data which a restore has replaced on a node. The
+// restore's own node keeps it under the restore's ID. Any other node chooses the ID, when it learns of the switch.
+func undoAdvice(ctx context.Context, a *cli.App, restore status.Restore, node string) string {
+	command := "gitswarm volume undo " + restore.Volume
+	if node == restore.Node {
+		return command + " " + restore.ID
 	}
-	if restore.Warning != "" {
-		fmt.Fprintln(a.Stderr, "warning:", restore.Warning)
+	replaced := func(c status.AsideCopy) bool {
+		return c.Volume == restore.Volume && c.Hostname == node && c.Reason == string(swarm.AsideDeleted) && restore.Began != nil && c.Since.After(*restore.Began)
 	}
-	return a.Show(restore, func(bool) { fmt.Fprintf(a.Stdout, "volume %s is back on %s\n", restore.Volume, restore.Node) })
+	ctx, cancel := context.WithTimeout(ctx, asideTimeout)
+	defer cancel()
+	for {
+		aside, err := asideCopies(ctx, a)
+		if at := slices.IndexFunc(aside, replaced); at >= 0 {
+			return command + " " + aside[at].ID
+		}
+		if err != nil || sleep.For(ctx, cli.WatchInterval) != nil { // the data may have been empty
+			return command + " --node " + node
+		}
+	}
 }
 
 // asideCopies returns the data that can be brought back. An older daemon has none.

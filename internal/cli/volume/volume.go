@@ -111,7 +111,7 @@ func protectionNote(volume status.Volume, now time.Time) string {
 	}
 	if p := volume.Protection; p != nil {
 		if r := p.Restore; r != nil && r.Phase != swarm.RestoreFailed.String() {
-			return fmt.Sprintf("restoring %s: %s", cli.Pick(r.Undo == "", "backup "+r.Backup, "data that was set aside"), r.Step)
+			return fmt.Sprintf("restoring %s: %s", restoredFrom(*r), r.Step)
 		}
 		if len(p.Problems) > 0 {
 			notes = append(notes, strings.Join(p.Problems, ", ")+"; see gitswarm status")

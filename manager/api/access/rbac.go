@@ -83,7 +83,7 @@ func RequirementsFor(operation string) (Requirements, bool) {
 	case "list-volume-backups", "list-volume-restores", "list-aside", "list-volume-copies", "list-backup-targets":
 		return Requirements{Role: swarm.UserViewer, Stale: true}, true
 	case "back-up-volume", "cancel-volume-backup", "remove-volume-backup", "download-volume-backup", "verify-volume-backup",
-		"restore-volume", "plan-volume-restore", "cancel-volume-restore", "sync-volume", "fail-over-volume", "undo-volume", "purge-aside":
+		"restore-volume", "restore-volume-file", "plan-volume-restore", "cancel-volume-restore", "sync-volume", "fail-over-volume", "undo-volume", "purge-aside":
 		return Requirements{Role: swarm.UserOperator}, true
 	case "set-backup-target", "remove-backup-target", "get-backup-key", "back-up-state":
 		return Requirements{Role: swarm.UserAdmin}, true
