@@ -105,6 +105,9 @@ func (c *Client) Send(ctx context.Context, method, path string, query url.Values
 		return nil, c.unreachable(err)
 	}
 	c.noteStale(answer)
+	if warning := answer.Header.Get("Gitswarm-Warning"); warning != "" {
+		fmt.Fprintln(c.app.Stderr, "warning:", warning)
+	}
 	c.followAuthority(ctx, answer)
 	if answer.StatusCode < http.StatusBadRequest {
 		return answer, nil

@@ -11,7 +11,8 @@ import (
 type BackupTargets interface {
 	List() []BackupTargetUsage // sorted by name
 	Set(ctx context.Context, change BackupTargetChange, by string) (BackupTargetResult, error)
-	Remove(ctx context.Context, name string, force bool, by string) error
+	// Remove returns the names of the volumes whose newest backup was only on the target.
+	Remove(ctx context.Context, name string, force bool, by string) (stranded []string, err error)
 	Key(ctx context.Context, name string) (string, error)
 }
 

@@ -60,7 +60,7 @@ func ManifestKey(volume swarm.VolumeID, id string) string {
 // PutManifest stores a backup's record. Call it after the data is complete: a backup without a
 // manifest is not part of the catalog.
 func (t *Target) PutManifest(ctx context.Context, backup swarm.Backup) error {
-	backup.Node, backup.Offsite.Target = "", "" // meaningless to another cluster
+	backup.Node, backup.Offsite.Target, backup.Second = "", "", swarm.OffsiteCopy{} // meaningless to another cluster
 	data, err := json.MarshalIndent(backup, "", "  ")
 	if err != nil {
 		return err

@@ -107,12 +107,17 @@ func (s *Server) removeBackupTarget(ctx context.Context, in *struct {
 	Target string `path:"target" maxLength:"63"`
 	Force  bool   `query:"force" doc:"remove it even if it holds backups"`
 }) (*body[Done], error) {
-	if err := s.backups().BackupTargets().Remove(ctx, in.Target, in.Force, access.By(ctx)); err != nil {
+	stranded, err := s.backups().BackupTargets().Remove(ctx, in.Target, in.Force, access.By(ctx))
+	if err != nil {
 		return nil, err
 	}
 	text, hasDefault := "removed backup target "+in.Target+"; its backups remain in the bucket", false
 	for _, usage := range s.backups().BackupTargets().List() {
 		hasDefault = hasDefault || usage.Target.Default
+	}
+	if len(stranded) > 0 {
+		text += "\nwarning: only that target had the newest backup of " + strings.Join(stranded, ", ") +
+			"; make new ones with `gitswarm volume backup`, or add the target again with its key"
 	}
 	if !hasDefault {
 		text += "\nThere is no default target now, so backups stay in the cluster unless a service names a target."

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/gitswarm/gitswarm/manager/api/access"
 	"github.com/gitswarm/gitswarm/manager/status"
@@ -45,15 +46,24 @@ func (s *Server) backupRoutes(to router) {
 }
 
 func (s *Server) listBackups(ctx context.Context, in *struct {
-	Volume string `query:"volume" maxLength:"512" doc:"STACK/VOLUME; defaults to all volumes"`
-}) (*body[[]Backup], error) {
-	snap, backups := s.snapshot(ctx), []Backup{}
+	Volume  string `query:"volume" maxLength:"512" doc:"STACK/VOLUME; defaults to all volumes"`
+	Refresh bool   `query:"refresh" doc:"read the backup targets again first, for at most 10 seconds"`
+}) (*warned[[]Backup], error) {
+	list := &warned[[]Backup]{Body: []Backup{}}
+	var volume swarm.VolumeID
+	if in.Volume != "" {
+		volume = s.volumeID(in.Volume)
+	}
+	if in.Refresh {
+		list.Warning = s.refreshTargets(ctx, volume)
+	}
+	snap := s.snapshot(ctx)
 	for _, backup := range snap.Backups {
-		if in.Volume == "" || s.volumeID(in.Volume) == backup.Volume {
-			backups = append(backups, status.BackupOf(snap.Snapshot, backup))
+		if volume == "" || volume == backup.Volume {
+			list.Body = append(list.Body, status.BackupOf(snap.Snapshot, backup))
 		}
 	}
-	return answer(backups)
+	return list, nil
 }
 
 func (s *Server) backUpVolume(ctx context.Context, in *struct{ Body volumeBackupBody }) (*body[Backup], error) {
@@ -86,4 +96,22 @@ func (s *Server) removeBackup(ctx context.Context, in *struct{ Body removeBackup
 		return nil, err
 	}
 	return answer(Done{Text: fmt.Sprintf("deleted backup %s of volume %s", in.Body.Backup, in.Body.Volume)})
+}
+
+// refreshTargets reads a volume's backups on all targets again, and returns a one-line warning if that fails.
+func (s *Server) refreshTargets(ctx context.Context, id swarm.VolumeID) (warning string) {
+	switch err := s.backups().RefreshTargets(ctx, id); {
+	case err == nil:
+		return ""
+	case access.CallerOf(ctx).Source != "": // the error names the endpoint
+		return "a backup target cannot be read, so the list may be incomplete"
+	default:
+		return "the list may be incomplete: " + strings.Join(strings.Fields(err.Error()), " ")
+	}
+}
+
+// warned is a response with a warning that the CLI prints.
+type warned[T any] struct {
+	Warning string `header:"Gitswarm-Warning" doc:"names the backup targets that could not be read"`
+	Body    T
 }

@@ -70,8 +70,12 @@ func (ch *change) forgetOffsiteCopies(target string) {
 		if backup.Offsite.Target != target && backup.Second.Target != target || backup.Ended.IsZero() {
 			continue
 		}
-		if backup.Offsite.Target == target {
+		switch {
+		case backup.Offsite.Target != target:
+		case backup.Second.Stored():
 			backup.Offsite = backup.Second
+		default:
+			backup.Offsite = swarm.OffsiteCopy{}
 		}
 		if backup.Second = (swarm.OffsiteCopy{}); backup.Good() && backup.Node == "" && backup.Offsite.Target == "" {
 			remove(ch.txn, tableBackups, backup)

@@ -73,9 +73,9 @@ type AmendBackup struct {
 
 	Second *swarm.OffsiteCopy `cbor:"27,keyasint,omitempty"`
 
-	// Digest and Tree are those of the archive that an incremental backup was copied to.
-	Digest swarm.Digest `cbor:"28,keyasint,omitempty"`
-	Tree   swarm.Digest `cbor:"29,keyasint,omitempty"`
+	// Size and Tree are those of the archive that an incremental backup was copied to.
+	Size int64        `cbor:"28,keyasint,omitempty"`
+	Tree swarm.Digest `cbor:"29,keyasint,omitempty"`
 }
 
 func (ch *change) amendBackup(amend AmendBackup) error {
@@ -103,7 +103,7 @@ func (ch *change) amendBackup(amend AmendBackup) error {
 	if backup.Second.Target == backup.Offsite.Target {
 		backup.Second = swarm.OffsiteCopy{}
 	}
-	backup.Digest, backup.Tree = cmp.Or(amend.Digest, backup.Digest), cmp.Or(amend.Tree, backup.Tree)
+	backup.Size, backup.Tree = cmp.Or(amend.Size, backup.Size), cmp.Or(amend.Tree, backup.Tree)
 	if amend.Drill != nil {
 		backup.Drill = *amend.Drill
 		text := fmt.Sprintf("backup %s of volume %s passed a restore drill", backup.ID, ch.shown(backup.Volume))

@@ -418,7 +418,7 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.Risk]("Empty"):          swarm.ChangeLevel,
 		fieldOf[swarm.Backup]("Second"):       swarm.ChangeLevel,
 		fieldOf[AmendBackup]("Second"):        swarm.ChangeLevel,
-		fieldOf[AmendBackup]("Digest"):        swarm.ChangeLevel,
+		fieldOf[AmendBackup]("Size"):          swarm.ChangeLevel,
 		fieldOf[AmendBackup]("Tree"):          swarm.ChangeLevel,
 		fieldOf[swarm.BackupTarget]("Listed"): swarm.ChangeLevel,
 		fieldOf[ImportBackups]("Complete"):    swarm.ChangeLevel,

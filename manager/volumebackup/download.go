@@ -16,7 +16,11 @@ import (
 // one if several replicas have backups. The reader returns an error instead of io.EOF if the backup is
 // corrupt. The caller must close it.
 func (m *Controller) OpenBackup(ctx context.Context, volume swarm.VolumeID, id string) (swarm.Backup, io.ReadCloser, error) {
-	backup, err := chooseDownload(m.Store.View(), volume, id)
+	var backup swarm.Backup
+	err := m.refreshCopies(ctx, volume)
+	if err == nil || id != "" {
+		backup, err = chooseDownload(m.Store.View(), volume, id)
+	}
 	if err != nil {
 		return backup, nil, fmt.Errorf("download a backup of volume %s: %w", m.Store.View().VolumeName(volume).Shown(), err)
 	}

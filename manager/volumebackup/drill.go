@@ -29,10 +29,12 @@ const (
 
 // Verify starts a restore drill of a backup, by default the newest one that can be read.
 func (m *Controller) Verify(ctx context.Context, volume swarm.VolumeID, backup, by string) (drill swarm.Restore, err error) {
-	err = m.runOnLeader(ctx, func(ctx context.Context, t *term) (err error) {
-		drill, err = t.beginRequestedDrill(ctx, volume, backup, by)
-		return err
-	})
+	if err = m.refreshCopies(ctx, volume); err == nil || backup != "" {
+		err = m.runOnLeader(ctx, func(ctx context.Context, t *term) (err error) {
+			drill, err = t.beginRequestedDrill(ctx, volume, backup, by)
+			return err
+		})
+	}
 	if err != nil {
 		return swarm.Restore{}, fmt.Errorf("verify a backup of volume %s: %w", m.Store.View().VolumeName(volume).Shown(), err)
 	}

@@ -67,7 +67,7 @@ func (t *term) startImports(ctx context.Context) {
 }
 
 // awaitImports imports the backups of all nodes, so that a restore chooses among those that exist. A
-// node that does not respond does not prevent the restore.
+// node that does not respond does not prevent the restore. See refreshCopies.
 func (m *Controller) awaitImports(ctx context.Context) {
 	ctx, stop := m.Store.WhileLeader(ctx)
 	defer stop()
@@ -115,7 +115,7 @@ func (m *Controller) importFrom(ctx context.Context, node swarm.NodeID) error {
 			if _, ok := view.BackupTarget(backup.Offsite.Target); !ok {
 				backup.Offsite = swarm.OffsiteCopy{}
 			}
-			backup.Node = node
+			backup.Node, backup.Second = node, swarm.OffsiteCopy{}
 			unknown = append(unknown, backup)
 		case leaving(view, node): // its file is about to be deleted
 		case record.Digest == backup.Digest && record.Node != node && (!nodeReady(view, record.Node) || besideVolume(view, record)):

@@ -169,11 +169,21 @@ func previousSize(view *store.View, backup swarm.Backup) int64 {
 	return 0
 }
 
-// readOffsite writes the contents of a backup's off-site copy: a dump, or an archive. On error, the
-// output may be incomplete or corrupt.
+// readOffsite writes the contents of a backup from either of its targets: a dump, or an archive. On
+// error, the output may be incomplete or corrupt.
 func (m *Controller) readOffsite(ctx context.Context, backup swarm.Backup, to io.Writer) error {
+	read := &countingWriter{to: to}
+	err := m.readTarget(ctx, backup, read)
+	if err != nil && read.bytes == 0 && backup.Second.Stored() && ctx.Err() == nil {
+		return m.readTarget(ctx, fromSecond(backup), to)
+	}
+	return err
+}
+
+func (m *Controller) readTarget(ctx context.Context, backup swarm.Backup, to io.Writer) error {
 	if backup.Offsite.Snapshot != "" {
-		return m.readSnapshot(ctx, repositoryNode(m.Store.View(), backup.Volume), swarm.OffsiteRequest{Task: swarm.PackSnapshot, Backup: backup}, to)
+		_, err := m.packSnapshot(ctx, backup, to)
+		return err
 	}
 	client, err := m.backupTargets().Open(ctx, backup.Offsite.Target)
 	if err != nil {
@@ -193,21 +203,31 @@ func (m *Controller) readOffsite(ctx context.Context, backup swarm.Backup, to io
 
 // restoreSnapshot atomically creates a volume on a node from an incremental backup.
 func (m *Controller) restoreSnapshot(ctx context.Context, backup swarm.Backup, node swarm.NodeID, into swarm.VolumeID) error {
-	return m.readSnapshot(ctx, node, swarm.OffsiteRequest{Task: swarm.RestoreSnapshot, Backup: backup, Into: into}, nil)
+	_, err := m.readSnapshot(ctx, node, swarm.OffsiteRequest{Task: swarm.RestoreSnapshot, Backup: backup, Into: into}, nil)
+	if err != nil && backup.Second.Stored() && backup.Second.Snapshot != "" && ctx.Err() == nil {
+		return m.restoreSnapshot(ctx, fromSecond(backup), node, into)
+	}
+	return err
 }
 
-func (m *Controller) readSnapshot(ctx context.Context, node swarm.NodeID, request swarm.OffsiteRequest, output io.Writer) error {
+// packSnapshot writes an incremental backup as an archive, and returns the digest of its files.
+func (m *Controller) packSnapshot(ctx context.Context, backup swarm.Backup, to io.Writer) (swarm.Digest, error) {
+	return m.readSnapshot(ctx, repositoryNode(m.Store.View(), backup.Volume), swarm.OffsiteRequest{Task: swarm.PackSnapshot, Backup: backup}, to)
+}
+
+func (m *Controller) readSnapshot(ctx context.Context, node swarm.NodeID, request swarm.OffsiteRequest, output io.Writer) (swarm.Digest, error) {
 	if node == "" {
-		return errNoRepositoryNode
+		return "", errNoRepositoryNode
 	}
 	client, err := m.backupTargets().Open(ctx, request.Backup.Offsite.Target)
 	if err != nil {
-		return err
+		return "", err
 	}
 	defer client.Close()
 	defer m.offsite.use(repositoryOf(request.Backup))()
-	_, err = m.callOffsite(ctx, client, node, request, output)
-	return m.judgeOffsite(ctx, request.Backup, err)
+	request.Backup.Second = swarm.OffsiteCopy{}
+	response, err := m.callOffsite(ctx, client, node, request, output)
+	return response.Tree, m.judgeOffsite(ctx, request.Backup, err)
 }
 
 var errNoRepositoryNode = errors.New("no node is available to run restic; see `gitswarm node ls`")
@@ -228,7 +248,7 @@ func repositoryNode(view *store.View, volume swarm.VolumeID) swarm.NodeID {
 	return ""
 }
 
-// deleteOffsite deletes whatever a backup, even a failed one, has left on its target. If an object
+// deleteOffsite deletes whatever a backup, even a failed one, has left on its targets. If an object
 // lock prevents that, it records when the lock ends and returns an offsite.LockedError.
 func (m *Controller) deleteOffsite(ctx context.Context, backup swarm.Backup) error {
 	target, ok := m.Store.View().BackupTarget(backup.Offsite.Target)
@@ -244,6 +264,13 @@ func (m *Controller) deleteOffsite(ctx context.Context, backup swarm.Backup) err
 	if locked, ok := errors.AsType[*offsite.LockedError](err); ok && !locked.Until.Equal(backup.Offsite.Locked) {
 		backup.Offsite.Locked = locked.Until
 		return errors.Join(err, m.amendOffsite(ctx, backup))
+	}
+	if err == nil && backup.Second.Stored() {
+		backup = fromSecond(backup)
+		if err := m.amendOffsite(ctx, backup); err != nil {
+			return err
+		}
+		return m.deleteOffsite(ctx, backup)
 	}
 	if err == nil && backup.Node != "" && backup.Good() { // the record remains if its node is down
 		backup.Offsite = swarm.OffsiteCopy{}

@@ -93,6 +93,11 @@ func (c *bucketCluster) add(change control.BackupTargetChange) error {
 	return err
 }
 
+func (c *bucketCluster) remove(name string, force bool) error {
+	_, err := c.BackupTargets().Remove(c.Context(), name, force, "ana")
+	return err
+}
+
 // upload writes a backup to the target without recording it.
 func (c *bucketCluster) upload(id string) swarm.Backup {
 	c.Helper()
@@ -148,6 +153,11 @@ func TestBackupTargets(t *testing.T) {
 		{"backups from an outage are uploaded", "s3://backups/outage", testLateUpload},
 		{"an upload follows a backup that moves", "s3://backups/moved", testUploadFollowsMove},
 		{"a new target gets the newest backup of each volume", "s3://backups/first", testFirstUpload},
+		{"a new default target gets the newest backup from the old one", "s3://backups/provider", testNewDefaultTarget},
+		{"a target that returns is recognized as a second copy", "s3://backups/returns", testTargetReturns},
+		{"a second copy stands in for a corrupt or unreachable one", "s3://backups/mirror", testSecondCopyStandsIn},
+		{"a command sees what another cluster has just backed up", "s3://backups/cutover", testBucketIsReadAgain},
+		{"an unreadable bucket is not passed over", "s3://backups/unreadable", testUnreadableBucket},
 		{"policies select their target", "s3://backups/policies", testTargetSelection},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -294,7 +304,7 @@ func testLateUpload(c *bucketCluster) {
 	if page, err := c.s3.Client.ListMultipartUploads(ctx, seaweed.Bucket, "outage/", "", "", "", 10); err != nil || len(page.Uploads) != 1 || !strings.Contains(page.Uploads[0].Key, "running") {
 		c.Errorf("unfinished uploads: %+v (error %v)", page.Uploads, err)
 	}
-	c.wantError(c.BackupTargets().Remove(ctx, "s3", true, "ana"), "is being backed up")
+	c.wantError(c.remove("s3", true), "is being backed up")
 }
 
 func testFirstUpload(c *bucketCluster) {
@@ -335,8 +345,8 @@ func testTargetSelection(c *bucketCluster) {
 	}
 
 	c.backUp("a")
-	c.wantError(c.BackupTargets().Remove(c.Context(), "s3", false, "ana"), "backup target key s3")
-	c.must(c.BackupTargets().Remove(c.Context(), "s3", true, "ana"))
+	c.wantError(c.remove("s3", false), "backup target key s3")
+	c.must(c.remove("s3", true))
 	if backups := c.Backups(); len(backups) > 0 {
 		c.Errorf("records of a removed target remain: %+v", backups)
 	}

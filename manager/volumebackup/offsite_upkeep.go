@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/offsite"
 	"github.com/gitswarm/gitswarm/manager/internal/backuptarget"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -35,6 +36,7 @@ func (t *term) reconcileOffsite(ctx context.Context) {
 			continue
 		}
 		t.upkeep(ctx, "upload to target "+name, 0, func(ctx context.Context) error { return t.uploadPending(ctx, name) })
+		t.upkeep(ctx, "copy to target "+name, 0, func(ctx context.Context) error { return t.copyMissing(ctx, name) })
 		t.upkeep(ctx, "clean up target "+name, catalogInterval, func(ctx context.Context) error { return t.cleanUpTarget(ctx, name) })
 	}
 	for _, id := range t.offsite.prunable() {
@@ -62,26 +64,13 @@ func awaitsUpload(backup swarm.Backup, target string) bool {
 	return backup.Good() && backup.Offsite.Target == target && !backup.Offsite.Stored() && backup.Node != ""
 }
 
-// firstUploads returns the newest backup of each copy of a volume that uses a target, if it was made without
-// one. Otherwise a new target would have no data until the next scheduled backup.
-func (t *term) firstUploads(ctx context.Context, view *store.View, target string) (first []swarm.Backup) {
-	all, _ := t.targets(ctx, view) // reconcile reports the error
-	for _, s := range inTurn(view, all) {
-		backups := slices.DeleteFunc(s.own(view, view.BackupsOf(s.volume)), func(b swarm.Backup) bool { return !b.Good() || b.Service != s.service })
-		if n := len(backups); n > 0 && awaitsUpload(backups[n-1], "") && offsiteTarget(view, s.service, s.policy) == target {
-			first = append(first, backups[n-1])
-		}
-	}
-	return first
-}
-
-// uploadPending uploads the backups that were stored on nodes during an outage, and the
-// firstUploads, newest first.
+// uploadPending uploads the backups that were stored on nodes during an outage, and those
+// that the target is missing, newest first.
 func (t *term) uploadPending(ctx context.Context, target string) error {
 	view := t.Store.View()
 	pending := slices.DeleteFunc(view.Backups(), func(b swarm.Backup) bool { return !awaitsUpload(b, target) })
-	pending = append(pending, t.firstUploads(ctx, view, target)...)
-	pending = slices.DeleteFunc(pending, func(b swarm.Backup) bool { return !nodeReady(view, b.Node) })
+	pending = append(pending, t.missingFrom(ctx, view, target)...)
+	pending = slices.DeleteFunc(pending, func(b swarm.Backup) bool { return b.Offsite.Stored() || !nodeReady(view, b.Node) })
 	if len(pending) == 0 {
 		return nil
 	}
@@ -146,10 +135,10 @@ func (t *term) cleanUpTarget(ctx context.Context, name string) error {
 		return err
 	}
 	defer client.Close()
-	// A backup is recorded before its upload begins, so an upload without such a record is dead.
+	// A backup is recorded before its upload begins, so an upload is dead unless its backup has yet to get here.
 	err = client.AbortUploads(ctx, offsite.VolumesDir, func(key string, _ time.Time) bool {
 		return !slices.ContainsFunc(t.Store.View().Backups(), func(b swarm.Backup) bool {
-			return (b.Ended.IsZero() || awaitsUpload(b, name) || awaitsUpload(b, "")) && offsite.DataKey(b) == key
+			return (b.Ended.IsZero() || b.Good() && !copies.OnTarget(b, name)) && offsite.DataKey(b) == key
 		})
 	})
 	return errors.Join(err, client.DeleteProbes(ctx), client.Purge(ctx))

@@ -20,7 +20,9 @@ var errOlderManagers = errors.New("some managers run an older build; run `gitswa
 // candidates returns the up-to-date list of the copies that a request chooses from.
 func (m *Controller) candidates(ctx context.Context, request control.RestoreRequest) (copies.List, error) {
 	source := cmp.Or(request.From, request.Volume)
-	m.awaitImports(ctx)
+	if err := m.refreshCopies(ctx, source); err != nil && request.Backup == "" && request.Copy == "" {
+		return nil, err
+	}
 	if request.Backup == "" && (request.AnyCopy || request.Copy != "") {
 		return m.listCopies(ctx, source), nil
 	}

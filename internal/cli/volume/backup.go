@@ -42,7 +42,7 @@ func backupsCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			backups, err := listBackups(cmd.Context(), client, args...)
+			backups, err := queryBackups(cmd.Context(), client, url.Values{"volume": args, "refresh": {"true"}})
 			if err != nil {
 				return err
 			}
@@ -65,10 +65,10 @@ func removeBackupCommand(a *cli.App) *cobra.Command {
 
 // listBackups returns the backups of the given volume, or of all volumes if none is given.
 func listBackups(ctx context.Context, client *cli.Client, volume ...string) ([]status.Backup, error) {
-	query := url.Values{}
-	for _, name := range volume {
-		query.Set("volume", name)
-	}
+	return queryBackups(ctx, client, url.Values{"volume": volume})
+}
+
+func queryBackups(ctx context.Context, client *cli.Client, query url.Values) ([]status.Backup, error) {
 	backups := []status.Backup{}
 	return backups, client.Get(ctx, "/v1/volumes/backups", query, &backups)
 }

@@ -135,6 +135,8 @@ type Streams interface {
 // Backups handles backup targets, drills, staged restores, downloads and data that was set aside.
 type Backups interface {
 	BackupTargets() control.BackupTargets
+	// RefreshTargets reads what the targets hold for a volume, or for all if it is empty. The error names unreadable targets.
+	RefreshTargets(ctx context.Context, volume swarm.VolumeID) error
 	CancelBackup(ctx context.Context, volume swarm.VolumeID, by string) (swarm.Backup, error)
 	OpenBackup(ctx context.Context, volume swarm.VolumeID, id string) (swarm.Backup, io.ReadCloser, error)
 	Verify(ctx context.Context, volume swarm.VolumeID, backup, by string) (swarm.Restore, error)

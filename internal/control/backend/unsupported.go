@@ -141,7 +141,8 @@ func (Unsupported) UsageHistories(_ context.Context, nodes []swarm.Node, _ usage
 }
 func (Unsupported) Follow(uint64) bool { return true }
 
-func (Unsupported) BackupTargets() control.BackupTargets { return noTargets{} }
+func (Unsupported) BackupTargets() control.BackupTargets                 { return noTargets{} }
+func (Unsupported) RefreshTargets(context.Context, swarm.VolumeID) error { return nil }
 func (Unsupported) CancelBackup(context.Context, swarm.VolumeID, string) (swarm.Backup, error) {
 	return swarm.Backup{}, ErrUnsupported
 }
@@ -233,8 +234,10 @@ func (noTargets) List() []control.BackupTargetUsage { return nil }
 func (noTargets) Set(context.Context, control.BackupTargetChange, string) (control.BackupTargetResult, error) {
 	return control.BackupTargetResult{}, ErrUnsupported
 }
-func (noTargets) Remove(context.Context, string, bool, string) error { return ErrUnsupported }
-func (noTargets) Key(context.Context, string) (string, error)        { return "", ErrUnsupported }
+func (noTargets) Remove(context.Context, string, bool, string) ([]string, error) {
+	return nil, ErrUnsupported
+}
+func (noTargets) Key(context.Context, string) (string, error) { return "", ErrUnsupported }
 
 type noImages struct{}
 

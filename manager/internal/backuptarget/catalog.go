@@ -25,8 +25,9 @@ var ErrUnreadable = errors.New("some backups on the target are unreadable")
 // Import makes the cluster's records agree with a target's contents, and returns the number of
 // backups that it added. It adds the backups that have a manifest but no record, or the record of
 // a failure. It marks the off-site copies that no longer exist, and those that exist after all. It
-// ignores running backups and those of diverged data, and never changes the bucket.
-func (t Targets) Import(ctx context.Context, name string) (imported int, err error) {
+// ignores running backups and those of diverged data, and never changes the bucket. If volumes
+// are given, it reads only their directories.
+func (t Targets) Import(ctx context.Context, name string, volumes ...swarm.VolumeID) (imported int, err error) {
 	target, _ := t.Store.View().BackupTarget(name) // Open reports a missing one
 	client, err := t.Open(ctx, name)
 	if err != nil {
@@ -37,11 +38,17 @@ func (t Targets) Import(ctx context.Context, name string) (imported int, err err
 	if c.marker, err = client.Marker(ctx); !errors.Is(err, fs.ErrNotExist) && offsite.IsStorageError(err) {
 		return 0, err
 	}
-	volumes, err := c.volumes(ctx)
+	complete := len(volumes) == 0
+	if err = nil; complete {
+		volumes, err = c.volumes(ctx)
+	}
 	for _, volume := range volumes {
 		if err == nil {
 			err = c.reconcile(ctx, volume)
 		}
+	}
+	if cluster, _ := t.Store.View().Cluster(); err == nil && complete && !target.ReadOnly && !cluster.Knows(target) && t.Store.Speaks(swarm.ChangeLevel) {
+		err = t.update(ctx, store.Command{ImportBackups: &store.ImportBackups{Target: name, Complete: true}})
 	}
 	if err == nil && c.unreadable != nil {
 		err = fmt.Errorf("%w: %w", ErrUnreadable, c.unreadable)
@@ -63,7 +70,7 @@ type catalog struct {
 func (c *catalog) volumes(ctx context.Context) ([]swarm.VolumeID, error) {
 	volumes, err := c.client.Volumes(ctx)
 	for _, backup := range c.Store.View().Backups() {
-		if backup.Offsite.Target == c.target.Name {
+		if backup.Offsite.Target == c.target.Name || backup.Second.Target == c.target.Name {
 			volumes = append(volumes, backup.Volume)
 		}
 	}
@@ -84,6 +91,9 @@ func (c *catalog) reconcile(ctx context.Context, volume swarm.VolumeID) error {
 	}
 	for _, id := range slices.Sorted(maps.Keys(records)) {
 		record := records[id]
+		if record.Second.Target == c.target.Name {
+			record.Offsite = record.Second
+		}
 		// Older builds left a missing backup without a copy, but did not mark it as lost.
 		counts := record.Offsite.Stored() || record.Good() && record.Node == "" && record.Offsite.Object != ""
 		if record.Offsite.Target == c.target.Name && counts && !contents.Keys[offsite.ContentKey(record)] {
@@ -94,7 +104,7 @@ func (c *catalog) reconcile(ctx context.Context, volume swarm.VolumeID) error {
 	}
 	wanted := slices.DeleteFunc(contents.IDs, func(id string) bool {
 		record, known := records[id]
-		return known && (record.Ended.IsZero() || record.Offsite.Stored() || record.Offsite.Corrupt)
+		return known && !c.canAdd(record)
 	})
 	for ids := range slices.Chunk(wanted, importBatch) {
 		found, err := c.readManifests(ctx, volume, ids, contents.Keys)
@@ -108,12 +118,24 @@ func (c *catalog) reconcile(ctx context.Context, volume swarm.VolumeID) error {
 	return nil
 }
 
+// canAdd reports whether a copy on the target would be news to a backup's record.
+func (c *catalog) canAdd(record swarm.Backup) bool {
+	corrupt := func(known swarm.OffsiteCopy) bool { return known.Target == c.target.Name && known.Corrupt }
+	switch {
+	case record.Ended.IsZero(), corrupt(record.Offsite), corrupt(record.Second):
+		return false
+	case record.Offsite.Stored():
+		return record.Offsite.Target != c.target.Name && !record.Second.Stored() && c.Store.Speaks(swarm.ChangeLevel)
+	}
+	return true
+}
+
 // checkMissing records that a backup's off-site copy is gone, unless only the listing was out of date.
 func (c *catalog) checkMissing(ctx context.Context, backup swarm.Backup) error {
 	if _, err := c.client.Stat(ctx, offsite.ContentKey(backup)); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if c.target.ReadOnly && backup.Node == "" { // the other cluster's retention at work
+	if c.target.ReadOnly && backup.Node == "" && !backup.Second.Stored() { // the other cluster's retention at work
 		return c.update(ctx, store.Command{DropBackup: &backup})
 	}
 	return c.markLost(ctx, backup, swarm.BackupMissing)
@@ -150,23 +172,29 @@ func lossProblem(target string, kind swarm.BackupFailure) string {
 	return "the backup is missing from target " + target + "; check the bucket's lifecycle rules"
 }
 
-// markLost records the loss of a backup's off-site copy. A backup that a node stores too still
-// counts, and is uploaded again.
+// markLost records the loss of a backup's off-site copy. A backup that a node or another target has
+// too still counts, and is uploaded again.
 func (t Targets) markLost(ctx context.Context, ref swarm.Backup, kind swarm.BackupFailure) error {
 	view := t.Store.View()
 	backups := view.BackupsOf(ref.Volume)
 	at := slices.IndexFunc(backups, func(b swarm.Backup) bool { return b.ID == ref.ID })
-	if at < 0 || backups[at].Failure == kind || backups[at].Offsite.Target != ref.Offsite.Target {
+	if at < 0 || backups[at].Failure == kind {
 		return nil
 	}
-	lost := backups[at].Offsite
+	lost, other := backups[at].Offsite, backups[at].Second
+	if other.Target == ref.Offsite.Target {
+		lost, other = other, lost
+	}
+	if lost.Target != ref.Offsite.Target {
+		return nil
+	}
 	lost.Uploaded, lost.Problem = time.Time{}, lossProblem(lost.Target, kind)
+	lost.Corrupt = kind == swarm.BackupCorrupt && t.Store.Speaks(swarm.EpochLevel)
 	amend := store.AmendBackup{Volume: ref.Volume, ID: ref.ID, Offsite: &lost}
-	if t.Store.Speaks(swarm.EpochLevel) {
-		lost.Corrupt = kind == swarm.BackupCorrupt
-		if _, onNode := view.Node(backups[at].Node); !onNode {
-			amend.Loss, amend.Problem = &kind, lost.Problem
-		}
+	if _, onNode := view.Node(backups[at].Node); other.Stored() {
+		amend.Offsite, amend.Second = &other, &lost
+	} else if !onNode && t.Store.Speaks(swarm.EpochLevel) {
+		amend.Loss, amend.Problem = &kind, lost.Problem
 	}
 	return t.update(ctx, store.Command{AmendBackup: &amend})
 }
@@ -212,8 +240,8 @@ func (c *catalog) record(ctx context.Context, found []swarm.Backup, records map[
 			}
 		} else if !record.Good() {
 			added.Backups = append(added.Backups, backup)
-		} else if record.Digest == backup.Digest && record.Tree == backup.Tree { // not another backup from the same second
-			if err := c.amend(ctx, backup); err != nil {
+		} else if isSame(record, backup) {
+			if err := c.addCopy(ctx, record, backup); err != nil {
 				return err
 			}
 		}
@@ -234,8 +262,28 @@ func (c *catalog) isNewsOfLoss(backup swarm.Backup, records map[string]swarm.Bac
 	return c.Store.Speaks(swarm.EpochLevel) && !slices.ContainsFunc(slices.Collect(maps.Keys(records)), func(id string) bool { return id >= backup.ID })
 }
 
-func (c *catalog) amend(ctx context.Context, backup swarm.Backup) error {
-	return c.update(ctx, store.Command{AmendBackup: &store.AmendBackup{Volume: backup.Volume, ID: backup.ID, Offsite: &backup.Offsite}})
+// isSame tells a copy of a backup from another backup that began in the same second. An incremental
+// backup has no digests, and gains a Tree when it is copied to an archive.
+func isSame(a, b swarm.Backup) bool {
+	incremental := a.Offsite.Snapshot != "" || b.Offsite.Snapshot != ""
+	return a.Digest == b.Digest && (incremental && a.Stamp.UID == b.Stamp.UID || !incremental && a.Tree == b.Tree)
+}
+
+// addCopy records that the target has a known backup. Of two copies, one that the cluster may delete comes
+// first, so that retention applies to the backup.
+func (c *catalog) addCopy(ctx context.Context, record, found swarm.Backup) error {
+	amend := store.AmendBackup{Volume: found.Volume, ID: found.ID, Offsite: &found.Offsite}
+	switch first, _ := c.Store.View().BackupTarget(record.Offsite.Target); {
+	case !record.Offsite.Stored():
+	case first.ReadOnly && !c.target.ReadOnly:
+		amend.Second = &record.Offsite
+	default:
+		amend.Offsite, amend.Second = nil, &found.Offsite
+	}
+	if record.Offsite.Snapshot != "" && found.Offsite.Snapshot == "" {
+		amend.Size, amend.Tree = found.Size, found.Tree
+	}
+	return c.update(ctx, store.Command{AmendBackup: &amend})
 }
 
 // update changes a record that retention may have dropped in the meantime.

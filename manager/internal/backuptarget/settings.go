@@ -51,6 +51,7 @@ func (t Targets) Set(ctx context.Context, change control.BackupTargetChange, by 
 	reconnect := change.SecretKey != "" || change.Endpoint != nil || change.Region != nil || len(change.Authority) > 0 ||
 		change.TakeOver || old.ReadOnly && !target.ReadOnly
 	if reconnect {
+		target.Listed = time.Time{} // another cluster may have written to it, or it is another bucket
 		if result.Lock, err = t.verify(ctx, client, target, change.TakeOver); err != nil {
 			return result, explain(err, change)
 		}
@@ -205,31 +206,6 @@ func (t Targets) adopt(ctx context.Context, client *offsite.Target, target swarm
 	return t.Import(ctx, target.Name)
 }
 
-// Remove makes the cluster forget a target, its key and the backups on it. It deletes nothing from
-// the bucket. Unless force is set, it refuses if the target holds backups.
-func (t Targets) Remove(ctx context.Context, name string, force bool, by string) error {
-	target, err := t.get(name)
-	if err != nil {
-		return err
-	}
-	view := t.Store.View()
-	if cluster, _ := view.Cluster(); cluster.SupersededBy != "" && len(view.BackupTargets()) == 1 {
-		return failure.Conflict("this cluster was superseded, and needs a backup target to become production again",
-			"add another target with `gitswarm backup target add --take-over` first")
-	}
-	for _, backup := range view.Backups() {
-		if backup.Offsite.Target == name && backup.Ended.IsZero() {
-			return failure.Conflict(fmt.Sprintf("volume %s is being backed up to target %s", backup.Volume.Shown(), name), "wait for the backup to end, or cancel it")
-		}
-	}
-	if usage := usageOf(view, target); !force && (usage.Backups > 0 || !usage.State.Taken.IsZero()) {
-		return failure.Conflict("removing backup target "+name+" deletes the cluster's copy of the key to its backups",
-			"save the output of `gitswarm backup target key "+name+"`, then pass --force")
-	}
-	_, err = t.Store.Propose(ctx, store.Command{By: by, DropBackupTarget: &name})
-	return err
-}
-
 // Key returns a target's age identity.
 func (t Targets) Key(ctx context.Context, name string) (string, error) {
 	target, err := t.get(name)
@@ -258,6 +234,9 @@ func usageOf(view *store.View, target swarm.BackupTarget) control.BackupTargetUs
 	}
 	for _, backup := range view.Backups() {
 		switch {
+		case backup.Second.Target == target.Name && backup.Second.Stored():
+			usage.Backups++
+			usage.Size += backup.Second.Size
 		case backup.Offsite.Target != target.Name || !backup.Good():
 		case backup.Offsite.Stored():
 			usage.Backups++
