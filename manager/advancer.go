@@ -26,6 +26,7 @@ type advancer struct {
 	traffic    *traffic.Collector
 	responses  *traffic.Observer
 	copies     *hostCopies
+	buckets    *bucketReads
 	unreported map[swarm.StackName]time.Time // when each stack went down or recovered; the entry is removed once an event reports it
 
 	storesSlots bool // all managers support swarm.ReplicaLevel
@@ -39,7 +40,8 @@ func newAdvancer(renderer *renderer) *advancer {
 	queue.Saturated = renderer.placer.Saturated
 	return &advancer{
 		renderer: renderer, queue: queue, traffic: traffic.NewCollector(), unreported: make(map[swarm.StackName]time.Time),
-		copies: &hostCopies{byStack: map[swarm.StackName]*hostCopy{}}, responses: traffic.NewObserver(renderer.agents.routes, renderer.store.Now),
+		buckets: &bucketReads{byStack: map[swarm.StackName]*bucketRead{}},
+		copies:  &hostCopies{byStack: map[swarm.StackName]*hostCopy{}}, responses: traffic.NewObserver(renderer.agents.routes, renderer.store.Now),
 	}
 }
 
@@ -48,6 +50,7 @@ func newAdvancer(renderer *renderer) *advancer {
 func (a *advancer) follow(ctx context.Context) error {
 	defer a.updates.gate.Wait()
 	defer a.copies.running.Wait()
+	defer a.buckets.running.Wait()
 	defer a.responses.Close()
 	a.storesSlots = a.store.Speaks(swarm.ReplicaLevel)
 	return controller.Run(ctx, a.log, controller.Controller{Name: "stacks", Store: a.store, Reconcile: a.reconcile})

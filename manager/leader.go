@@ -175,6 +175,7 @@ func (a *advancer) advance(ctx context.Context, view *store.View, name swarm.Sta
 	if stack, err = a.placer.WithLingering(view, stack); err != nil { // removed services that still serve them
 		return time.Time{}, fmt.Errorf("advance %s: %w", name, err)
 	}
+	readAt := a.awaitBuckets(ctx, view, &stack, now)    // before a volume starts empty
 	backingUp := a.awaitBackups(ctx, view, &stack, now) // before an image update
 
 	decision, seeded, err := a.decide(ctx, view, stack, now) // reconciler.Advance
@@ -196,6 +197,9 @@ func (a *advancer) advance(ctx context.Context, view *store.View, name swarm.Sta
 	decide.Volumes = append(decide.Volumes, seeded...)
 	disruption.Guard(quorum.Stack{Record: stack.Record, Accepted: stack.Accepted, Healthy: stack.Healthy, Tasks: stack.Tasks}, &decide)
 	askAt = decision.AskAt
+	if !readAt.IsZero() && (askAt.IsZero() || readAt.Before(askAt)) {
+		askAt = readAt
+	}
 	if backingUp {
 		askAt = pollBackups(askAt, now)
 	}

@@ -320,6 +320,9 @@ func (p *planner) stack(ctx context.Context, c *candidate, declared []swarm.Allo
 	if refusal != "" {
 		obstacles = append([]string{refusal}, obstacles...)
 	}
+	if plan.Problem == nil && len(obstacles) == 0 {
+		obstacles = p.bucketObstacles(ctx, stackView, declared)
+	}
 	if plan.Problem == nil && len(obstacles) > 0 {
 		plan.Problem = &swarm.Problem{Kind: swarm.ProblemWaiting, Text: obstacles[0]}
 	}

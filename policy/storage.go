@@ -57,6 +57,16 @@ func riskTo(code swarm.RiskCode, stack swarm.StackName, service string, mount sw
 	return swarm.Risk{Code: code, Stack: stack, Service: service, Data: data, Text: text}
 }
 
+// volumeAt returns the named volume that a service mounts at a path, or "".
+func volumeAt(stack swarm.StackName, service swarm.Service, target string) swarm.VolumeID {
+	for _, mount := range service.Task.Mounts {
+		if mount.Target == target && mount.Kind == swarm.MountVolume && mount.Source != "" {
+			return swarm.NewVolumeID(stack, mount.Source)
+		}
+	}
+	return ""
+}
+
 // StorageRisks is HiddenData with typed results.
 func StorageRisks(before, after *swarm.Stack, storage Storage) []swarm.Risk {
 	if before == nil || after == nil {
@@ -85,7 +95,11 @@ func StorageRisks(before, after *swarm.Stack, storage Storage) []swarm.Risk {
 			if !stays {
 				text = fmt.Sprintf("service %s is removed, and no other service mounts its volume %s on %s", old.Name, id, node)
 			}
-			why = append(why, riskTo(swarm.RiskHiddenData, before.Name, old.Name, mount, text))
+			risk := riskTo(swarm.RiskHiddenData, before.Name, old.Name, mount, text)
+			if stays && elsewhere(now, mount) == "" {
+				risk.Empty = volumeAt(after.Name, now, mount.Target)
+			}
+			why = append(why, risk)
 		}
 		if stays {
 			why = append(why, replaced(before.Name, old, now)...)
@@ -134,7 +148,9 @@ func (s Storage) hiddenDirectories(stack swarm.StackName, after *swarm.Stack, ol
 		case at >= 0 && s.becomesVolume(after, mount, now.Task.Mounts[at]):
 		case at >= 0 || slices.Contains(old.DataPaths(), mount.Target):
 			text := fmt.Sprintf("%s would start without its data, which remains in the host directory %s: %s", old.Name, dir, s.instead(stack, now, mount.Target))
-			why = append(why, riskTo(swarm.RiskHiddenData, stack, old.Name, mount, text))
+			risk := riskTo(swarm.RiskHiddenData, stack, old.Name, mount, text)
+			risk.Empty = volumeAt(after.Name, now, mount.Target)
+			why = append(why, risk)
 		}
 	}
 	return why

@@ -1,6 +1,7 @@
 package copies
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -15,32 +16,60 @@ type Abandonment struct {
 	At     time.Time      `cbor:"3,keyasint,omitzero"`
 }
 
-// AbandonedAt returns when the data of a volume's slot was last given up, or the zero time. Slot 0 stands
-// for a task without a slot, which any abandonment of the volume covers.
+// AbandonedAt returns when the data of a volume's slot was last given up, or the zero time.
 func (s State) AbandonedAt(volume swarm.VolumeID, slot int) (at time.Time) {
 	for _, a := range s.Abandoned {
-		if covers := a.Slots == "" || slot == 0 || a.Slots.Has(slot); a.Volume == volume && covers && a.At.After(at) {
+		if covers := a.Slots == "" || a.Slots.Has(slot); a.Volume == volume && covers && a.At.After(at) {
 			at = a.At
 		}
 	}
 	return at
 }
 
-// Awaiting returns the copies that keep a slot from starting with an empty volume, the newest data first.
-// There are none if the slot has live or found data, which it uses. Data whose generation began before an
-// abandonment does not count, even if another cluster has backed it up since.
-func Awaiting(volume swarm.VolumeID, slot int, s State) List {
-	list := Of(volume, s).Where(func(c Copy) bool { return c.Kind != Found || c.Stamp.UID != "" }) // those could be anything
-	inUse := list.OfKind(Live, Found)
-	has := func(c Copy) bool { return slot == 0 || c.Slots == "" || c.Slots.Has(slot) }
-	if slices.ContainsFunc(inUse, has) || !s.canAbandon() {
+// Unclaimed returns the found files that a task without live data starts on. A cloned disk, whose identity has a
+// record, and files that a later generation has superseded are not among them.
+func (l List) Unclaimed(records []swarm.KeptVolume) List {
+	return l.OfKind(Found).Where(func(c Copy) bool {
+		claims := func(v swarm.KeptVolume) bool {
+			return v.Node == c.Node || v.Stamp.UID == c.Stamp.UID || v.Stamp.Supersedes(c.Stamp)
+		}
+		supersedes := func(other Copy) bool { return other.Kind == Found && other.Stamp.Supersedes(c.Stamp) }
+		return c.Stamp.UID != "" && !slices.ContainsFunc(records, claims) && !slices.ContainsFunc(l, supersedes)
+	})
+}
+
+// Awaiting returns the copies that keep a slot from starting with an empty volume. There are none if the slot
+// has live or found data, which it uses. Slot 0 is that of a task that can use any data.
+// Data whose generation began before an abandonment does not count,
+// even if another cluster has backed it up since.
+func (l List) Awaiting(slot int, s State) List {
+	if len(l) == 0 || !s.canAbandon() {
 		return nil
 	}
-	abandoned := s.AbandonedAt(volume, slot)
-	return list.Where(func(c Copy) bool {
+	inUse := slices.Concat(l.OfKind(Live), l.Unclaimed(s.Records))
+	has := func(c Copy) bool { return slot == 0 || c.Slots == "" || c.Slots.Has(slot) }
+	if slices.ContainsFunc(inUse, has) {
+		return nil
+	}
+	return l.Where(func(c Copy) bool {
 		ofOtherReplica := !has(c) || c.Slots == "" && (len(inUse) > 0 || slot > 1)
-		givenUp := !abandoned.IsZero() && !c.Stamp.Since.After(abandoned)
-		return !ofOtherReplica && !givenUp && c.Defect != Empty && c.Defect != Lost
+		// A local cluster ends with its last project, and takes the record of `down --volumes` with it.
+		givenUp := s.isAbandoned(c, slot) || c.Kind == Aside && s.Cluster.Settings.Local
+		// Files without a stamp are from an older release, and a task on their node has always started on them.
+		hasData := c.Defect != Empty && c.Defect != Lost && (c.Kind != Found || c.Stamp.UID != "")
+		return hasData && !ofOtherReplica && !givenUp
+	})
+}
+
+// isAbandoned reports whether a copy's data of a slot was given up. Slot 0 means all that the copy has.
+func (s State) isAbandoned(c Copy, slot int) bool {
+	slots := []int{slot}
+	if slot == 0 {
+		slots = cmp.Or(c.Slots, "1").List()
+	}
+	return !slices.ContainsFunc(slots, func(slot int) bool {
+		at := s.AbandonedAt(c.Volume, slot)
+		return at.IsZero() || c.Stamp.Since.After(at)
 	})
 }
 

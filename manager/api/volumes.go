@@ -161,6 +161,11 @@ func (s *Server) adoptVolume(ctx context.Context, in *struct{ Body adoptBody }) 
 }
 
 func (s *Server) releaseVolume(ctx context.Context, in *struct{ Body volumeBody }) (*body[Done], error) {
+	if text, err := s.confirmEmpty(ctx, in.Body); err != nil {
+		return nil, err
+	} else if text != "" {
+		return answer(Done{Text: text})
+	}
 	volume, err := s.volume(in.Body, isFormer)
 	if err != nil {
 		return nil, err

@@ -63,7 +63,7 @@ func withRunData(wanted *scheduler.Wanted, view *store.View, stackView reconcile
 		if first := copiesOfSlot(kept, 1); len(first) > 0 && len(kept) > 1 {
 			wanted.Home = first[0].Node
 		}
-		if !pinToData(wanted, stackView, service, id, kept, slices.Concat(kept, dropped)) {
+		if !pinToData(wanted, view, stackView, service, id, kept) {
 			wanted.NewVolumes = append(wanted.NewVolumes, id)
 		}
 	}

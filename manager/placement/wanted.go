@@ -43,11 +43,11 @@ func wantedBy(view *store.View, stackView reconciler.View, service swarm.Service
 			if slices.ContainsFunc(kept, func(v swarm.KeptVolume) bool { return v.Node == task.Node && view.HoldOn(v).Exclusive }) {
 				w.Blocked = "volume " + view.VolumeName(id).Shown() + " is being backed up or restored"
 			}
+			blockUntilRestored(&w, view, stackView, id, kept)
 			blockUntilRecovered(&w, view, id)
 			continue // each node has its own copy
 		}
-		records := slices.Concat(kept, dropped)
-		if pinToData(&w, stackView, service, id, usableVolumes(stackView, service, task, id, kept, dropped), records) {
+		if pinToData(&w, view, stackView, service, id, usableVolumes(stackView, service, task, id, kept, dropped)) {
 			continue
 		}
 		node, obstacle := seedNode(view, stackView, usersOf(stackView, service, task, id), id)

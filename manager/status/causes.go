@@ -69,7 +69,7 @@ func (s Snapshot) serviceCause(r swarm.StackRecord, content *swarm.Stack, servic
 			causes = append(causes, s.lostVolumeCause(v))
 		}
 	}
-	if cause := cmp.Or(causes...); cause != "" {
+	if cause := cmp.Or(cmp.Or(causes...), s.awaitedCause(r, ids)); cause != "" {
 		return cause
 	}
 	return s.dependencyCause(r, content, service, depth)

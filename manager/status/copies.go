@@ -33,11 +33,13 @@ type VolumeCopy struct {
 	Verified  bool   `json:"verified" doc:"a backup that has passed a drill, or files whose identity their node has checked"`
 	Defect    string `json:"defect,omitempty" enum:"faulty,outdated,empty,lost,failed-drill,temporary,forked" doc:"why it is used only if it is named"`
 	Needed    bool   `json:"needed,omitempty" doc:"the live data is unavailable, and this is the newest usable copy"`
+	Awaited   bool   `json:"awaited,omitempty" doc:"it keeps replicas without live data from starting empty"`
 }
 
 // CopiesOf returns the copies of a volume, the newest data first. The volume may have been deleted.
 func (s Snapshot) CopiesOf(id swarm.VolumeID) []VolumeCopy {
 	list, views := s.copiesOf(id), []VolumeCopy{}
+	awaited := s.awaitedVolume(id).copies
 	var needed copies.List
 	for _, live := range list.OfKind(copies.Live) {
 		if best, ok := alternatives(list, live.Record).Usable().Newest(); ok && !live.Usable() {
@@ -50,7 +52,8 @@ func (s Snapshot) CopiesOf(id swarm.VolumeID) []VolumeCopy {
 			Target: c.Target, Where: s.where(c), Replicas: string(c.Slots),
 			UID: c.Stamp.UID, Generation: c.Stamp.Generation, Epoch: string(c.Stamp.Epoch),
 			Complete: c.Complete, Size: c.Size, Reachable: c.Reachable, Verified: c.Verified, Defect: string(c.Defect),
-			Needed: slices.ContainsFunc(needed, func(best copies.Copy) bool { return best.ID == c.ID && best.Node == c.Node }),
+			Awaited: len(awaited.Named(c.ID, c.Node)) > 0,
+			Needed:  slices.ContainsFunc(needed, func(best copies.Copy) bool { return best.ID == c.ID && best.Node == c.Node }),
 		}
 		if c.Kind != copies.Found || c.Defect == copies.Outdated {
 			view.Taken = optionalTime(c.Taken)
@@ -73,9 +76,14 @@ func (s Snapshot) CopiesOn(node swarm.NodeID) []VolumeCopy {
 func (s Snapshot) copiesOf(id swarm.VolumeID) copies.List { return s.copiesWith(id, s.backupsOf(id)) }
 
 func (s Snapshot) copiesWith(id swarm.VolumeID, backups []swarm.Backup) copies.List {
-	return copies.Of(id, copies.State{
+	return copies.Of(id, s.dataState(id, backups))
+}
+
+func (s Snapshot) dataState(id swarm.VolumeID, backups []swarm.Backup) copies.State {
+	return copies.State{
 		Now: s.Now, Cluster: s.cluster, Nodes: s.Nodes, Records: s.recordsOf(id), Backups: backups, Targets: s.BackupTargets,
-	})
+		Abandoned: s.abandoned,
+	}
 }
 
 // recordsOf returns the records of a volume on all nodes.
@@ -144,13 +152,17 @@ func beforeReset(list copies.List, c copies.Copy) copies.List {
 
 // where returns the place of a copy, such as "w2 and target s3". It omits a lost node if a target has the copy.
 func (s Snapshot) where(c copies.Copy) string {
-	switch {
-	case !isOffsite(c):
+	if !isOffsite(c) {
 		return s.listedHostname(c.Node)
-	case s.there(c.Node):
-		return s.Hostname(c.Node) + " and target " + c.Target
 	}
-	return "target " + c.Target
+	targets := "target " + c.Target
+	if second := c.Backup.Second; second.Stored() {
+		targets = "targets " + c.Target + " and " + second.Target
+	}
+	if s.there(c.Node) {
+		return s.Hostname(c.Node) + " and " + targets
+	}
+	return targets
 }
 
 // NewestCopy returns the newest usable copy that could take the place of one node's copy of a volume, or nil.

@@ -94,6 +94,7 @@ func (s Snapshot) problems(stacks []Stack) []Problem {
 		s.volumeProblems(),
 		s.lostVolumeProblems(),
 		s.lostDirectoryProblems(),
+		s.awaitedVolumeProblems(),
 		s.constraintProblems(),
 		s.dataProblems(),
 		s.recoveryProblems(),

@@ -3,6 +3,7 @@ package status
 import (
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -26,6 +27,11 @@ type State interface {
 	Build(id string) (swarm.Build, bool)
 }
 
+// laterState is what the cluster's state has gained since State was released, which cannot gain methods.
+type laterState interface {
+	Abandonments() []copies.Abandonment
+}
+
 // Read returns a snapshot of everything that is replicated, with the tasks of the given stacks, or of all stacks
 // if none are given. The control API adds what only the leader knows, such as the members' reachability.
 func Read(state State, now time.Time, load func(swarm.Digest) (*swarm.Stack, error), stacks ...swarm.StackName) Snapshot {
@@ -42,6 +48,9 @@ func Read(state State, now time.Time, load func(swarm.Digest) (*swarm.Stack, err
 			stack, err := load(digest)
 			return stack, err == nil && stack != nil
 		},
+	}
+	if later, ok := state.(laterState); ok {
+		s.abandoned = later.Abandonments()
 	}
 	if len(stacks) == 0 {
 		for _, record := range s.Stacks {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/removal"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -59,6 +60,8 @@ type Snapshot struct {
 	steady bool // omit percentages and countdowns, so that a text changes only when the state does
 
 	cluster swarm.Cluster // tells this cluster's backups from those of its other copies
+
+	abandoned []copies.Abandonment
 
 	acceptsErrors bool   // the cluster's rollback_on_errors is off
 	httpNodes     string // the label of the nodes that serve routes, if not all do

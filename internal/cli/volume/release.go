@@ -19,6 +19,8 @@ func releaseCommand(a *cli.App) *cobra.Command {
 			"let the replica start on another node with an EMPTY volume. This is the last resort, because\n"+
 			"`gitswarm volume restore` brings back any other copy. On a terminal, the command lists the copies and\n"+
 			"prompts for confirmation.\n\n"+
+			"A service whose volume has no data does not start while a backup or another copy exists. Abandon the volume to\n"+
+			"let it start empty. The copies are kept.\n\n"+
 			"If the original node is still in the cluster, it sets the old data aside for one day. If the volume was moved\n"+
 			"to the lost node and the copy from before the move still exists, the replica starts with that copy instead.")
 	yes := cmd.Flags().BoolP("yes", "y", false, "do not prompt for confirmation")
@@ -45,6 +47,9 @@ func confirmRelease(ctx context.Context, a *cli.App, name, node string) error {
 		return err
 	}
 	at := slices.IndexFunc(records, func(v status.Volume) bool { return !isMoved(v) && (node == "" || node == v.Node || node == v.Hostname) })
+	if node == "" && slices.ContainsFunc(list, func(c status.VolumeCopy) bool { return c.Awaited }) {
+		at = -1 // only the replicas without data start empty
+	}
 	if at < 0 && len(list) == 0 {
 		return nil // the release says that there is no such volume
 	}

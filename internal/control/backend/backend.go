@@ -10,6 +10,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/internal/previewenv"
 	"github.com/gitswarm/gitswarm/internal/site/recovery"
@@ -26,6 +27,7 @@ type View interface {
 	Builds() []swarm.Build // newest first
 	ClusterImages() []swarm.ClusterImage
 	BackupTargets() []swarm.BackupTarget
+	Abandonments() []copies.Abandonment
 	StateBackups() []swarm.StateBackup
 	HostDirectories() hostdir.Claims
 	VolumeNames() []swarm.VolumeName // of volumes that were renamed or handed over
@@ -83,6 +85,8 @@ type Volumes interface {
 	CreateVolume(ctx context.Context, name string, node swarm.NodeID, opts map[string]string, by string) (swarm.KeptVolume, error)
 	// AdoptVolume makes the files on a node the volume's data. It returns the node whose copy this abandons, if any.
 	AdoptVolume(ctx context.Context, volume swarm.VolumeID, node swarm.NodeID, by string) (swarm.NodeID, error)
+	// AbandonCopies lets slots without live data start empty although other copies exist. No slots means all.
+	AbandonCopies(ctx context.Context, volume swarm.VolumeID, slots swarm.SlotSet, by string) error
 	// PurgeVolume deletes a volume without setting its data aside.
 	PurgeVolume(ctx context.Context, volume swarm.VolumeID, node swarm.NodeID, by string) error
 	// MoveSlot starts moving a volume, or one replica's data if slot is not 0, and returns all volumes that

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/internal/previewenv"
 	"github.com/gitswarm/gitswarm/internal/site/recovery"
@@ -79,6 +80,9 @@ func (Unsupported) CreateVolume(context.Context, string, swarm.NodeID, map[strin
 }
 func (Unsupported) AdoptVolume(context.Context, swarm.VolumeID, swarm.NodeID, string) (swarm.NodeID, error) {
 	return "", ErrUnsupported
+}
+func (Unsupported) AbandonCopies(context.Context, swarm.VolumeID, swarm.SlotSet, string) error {
+	return ErrUnsupported
 }
 func (Unsupported) PurgeVolume(context.Context, swarm.VolumeID, swarm.NodeID, string) error {
 	return ErrUnsupported
@@ -203,6 +207,7 @@ func (EmptyView) Build(string) (swarm.Build, bool)    { return swarm.Build{}, fa
 func (EmptyView) Builds() []swarm.Build               { return nil }
 func (EmptyView) ClusterImages() []swarm.ClusterImage { return nil }
 func (EmptyView) BackupTargets() []swarm.BackupTarget { return nil }
+func (EmptyView) Abandonments() []copies.Abandonment  { return nil }
 func (EmptyView) StateBackups() []swarm.StateBackup   { return nil }
 func (EmptyView) HostDirectories() hostdir.Claims     { return nil }
 func (EmptyView) VolumeNames() []swarm.VolumeName     { return nil }

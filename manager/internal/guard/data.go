@@ -234,6 +234,7 @@ func (k Cluster) undeclaredRenames(c Change) (found []Question) {
 			risk := c.risk(swarm.RiskUndeclaredRename, "", string(orphan),
 				"this new stack would start with an empty volume %s, while removed stack %s leaves data in volume %s on %s",
 				volume.Name, was, k.shown(orphan), node)
+			risk.Empty = id
 			found = append(found, Question{risk, fmt.Sprintf("if this is a rename, add `x-gitswarm: {was: %s}` "+
 				"to the Compose file to keep the data, or `name: %[1]s` to keep the name too", was)})
 		}

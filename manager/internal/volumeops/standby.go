@@ -218,6 +218,13 @@ func (c *Controller) removeStray(ctx context.Context, view *store.View, id swarm
 	if references := c.state.References(ctx, view).To(id); !elsewhere && len(references) > 0 { // a stack would start on these files
 		return references[0].Err()
 	}
+	record, _ := view.Node(node)
+	disk, _ := record.Description.Volumes.Find(id)
+	if abandon := c.abandonment(view, swarm.KeptVolume{ID: id, Node: node, Slots: disk.Slots}); abandon != nil && !elsewhere {
+		if err := c.state.Propose(ctx, store.Command{By: by, Abandon: abandon}); err != nil {
+			return err
+		}
+	}
 	return c.state.Propose(ctx, store.Command{By: by, UpdateStandby: &store.UpdateStandby{Node: node, Volumes: []swarm.VolumeID{id}, Discard: &store.DiscardFiles{Aside: true}}})
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/internal/state"
 	"github.com/gitswarm/gitswarm/manager/placement"
@@ -35,10 +36,35 @@ func (c *Controller) ReleaseVolume(ctx context.Context, id swarm.VolumeID, node 
 	}
 	volume.Aside = true
 	if !left {
-		return c.dropVolume(ctx, store.Command{By: by, DropVolumes: []swarm.KeptVolume{volume}})
+		return c.dropVolume(ctx, store.Command{By: by, DropVolumes: []swarm.KeptVolume{volume}, Abandon: c.abandonment(view, volume)})
 	}
 	move := swarm.VolumeMove{Began: old.Move.Began, Problem: "abandoned on that node by " + operator(by) + ", so the old copy on this node is in use again"}
 	return c.dropVolume(ctx, store.Command{By: by, MoveVolumes: &store.MoveVolumes{Node: old.Node, Volumes: []swarm.VolumeID{id}, Move: move, Return: true}})
+}
+
+// AbandonCopies lets slots that have no live data start empty, although other copies exist. Those are kept.
+// No slots means all.
+func (c *Controller) AbandonCopies(ctx context.Context, id swarm.VolumeID, slots swarm.SlotSet, by string) error {
+	if err := c.state.Propose(ctx, store.Command{By: by, Abandon: []copies.Abandonment{{Volume: id, Slots: slots}}}); err != nil {
+		return fmt.Errorf("abandon volume %s: %w", c.store.View().VolumeName(id).Shown(), err)
+	}
+	return nil
+}
+
+// abandonment returns the record that a user gives up a copy: that of its slots, or of the whole volume if
+// no other node has it. Nothing needs one for a share, a preview's volume, or what a move has left.
+func (c *Controller) abandonment(view *store.View, volume swarm.KeptVolume) []copies.Abandonment {
+	owner, _ := view.Stack(view.VolumeOwner(volume.ID))
+	if !volume.Current() || volume.Mount != nil || owner.Preview != nil || !c.store.Speaks(swarm.ChangeLevel) {
+		return nil
+	}
+	switch others := slices.ContainsFunc(view.CopiesOf(volume.ID), func(v swarm.KeptVolume) bool { return v.Current() && v.Node != volume.Node }); {
+	case !others:
+		return []copies.Abandonment{{Volume: volume.ID}}
+	case volume.Slots != "":
+		return []copies.Abandonment{{Volume: volume.ID, Slots: volume.Slots}}
+	}
+	return nil
 }
 
 // dropVolume gives a volume up by a command. One on a node that has left the cluster is
@@ -98,7 +124,7 @@ func (c *Controller) Remove(ctx context.Context, id swarm.VolumeID, node swarm.N
 	if volume.Current() && (purge || !state.IsLost(view, volume.Node)) { // otherwise an old copy may be the only data left
 		drop = append(drop, formerCopies(view.CopiesOf(id), volume.Node)...)
 	}
-	return c.dropVolume(ctx, store.Command{By: by, DropVolumes: drop})
+	return c.dropVolume(ctx, store.Command{By: by, DropVolumes: drop, Abandon: c.abandonment(view, volume)})
 }
 
 // formerCopies returns the copies that a volume left behind on its way to a node. They must not
