@@ -77,7 +77,7 @@ func (p *protected) checks() []DataCheck {
 		add(CheckBackup, p.checkParts((*protected).checkLastBackup))
 		add(CheckBackupSchedule, p.checkParts((*protected).checkSchedule))
 		add(CheckUpload, p.checkParts((*protected).checkUpload))
-		add(CheckBackupLocation, p.checkParts((*protected).checkLocation))
+		add(CheckBackupLocation, p.checkParts((*protected).checkPlace))
 		add(CheckDrill, p.checkPolicies(p.checkDrill))
 	}
 	if len(p.standbyOf) > 0 {

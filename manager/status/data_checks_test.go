@@ -185,9 +185,21 @@ func TestDataChecks(t *testing.T) {
 			e.standby(0)
 			e.Volumes[0].Failover = swarm.Failover{From: "w2", To: "w1", At: noon.Add(-h), Loss: 44100 * time.Millisecond}
 		}, "failover", "up to 45s of writes were lost"},
-		"state backup failed":                     {func(e *estate) { e.backup(h); e.target(); e.StateBackups[0].Problem = "denied" }, "backup-failed", "the backup to s3 failed"},
-		"state backup missing":                    {func(e *estate) { e.backup(h); e.target(); e.StateBackups = nil }, "backup-overdue", "there is none yet"},
-		"state backup hidden from a bound caller": {func(e *estate) { e.backup(h); e.target(); e.StateBackups, e.Restricted = nil, true }, "", ""},
+		"state backup failed": {func(e *estate) {
+			e.backup(h).Offsite = swarm.OffsiteCopy{Target: "s3", Uploaded: noon}
+			e.target()
+			e.StateBackups[0].Problem = "denied"
+		}, "backup-failed", "the backup to s3 failed"},
+		"state backup missing": {func(e *estate) {
+			e.backup(h).Offsite = swarm.OffsiteCopy{Target: "s3", Uploaded: noon}
+			e.target()
+			e.StateBackups = nil
+		}, "backup-overdue", "there is none yet"},
+		"state backup hidden from a bound caller": {func(e *estate) {
+			e.backup(h).Offsite = swarm.OffsiteCopy{Target: "s3", Uploaded: noon}
+			e.target()
+			e.StateBackups, e.Restricted = nil, true
+		}, "", ""},
 	} {
 		e := newEstate()
 		tt.arrange(e)
