@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/site/recovery"
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/placement"
@@ -146,7 +147,7 @@ func (t *term) recordVolume(ctx context.Context, b swarm.Backup) (lost bool, err
 		node, _ := view.Node(b.From)
 		return slices.ContainsFunc(kept, func(v swarm.KeptVolume) bool { return v.Node == b.From }) && node.State != swarm.NodeReady, nil
 	}
-	if len(dropped) > 0 || len(swarm.UnrecordedCopies(b.Volume, view.Nodes(), nil)) > 0 || b.From == "" {
+	if len(dropped) > 0 || len(copies.Of(b.Volume, view.DataState(b.Volume)).Unclaimed(nil)) > 0 || b.From == "" {
 		return false, nil
 	}
 	return true, t.recordCopy(ctx, b)
@@ -155,8 +156,13 @@ func (t *term) recordVolume(ctx context.Context, b swarm.Backup) (lost bool, err
 // recordReplicas is recordVolume for the replicas of a lost volume that were added after the state was backed up.
 func (t *term) recordReplicas(ctx context.Context, b swarm.Backup) error {
 	view := t.Store.View()
-	kept, dropped := placement.VolumesNamed(view, b.Volume)
-	known := volumeslots.Recorded(slices.Concat(kept, swarm.UnrecordedCopies(b.Volume, view.Nodes(), slices.Concat(kept, dropped))))
+	_, dropped := placement.VolumesNamed(view, b.Volume)
+	var known swarm.SlotSet
+	for _, c := range copies.Of(b.Volume, view.DataState(b.Volume)).OfKind(copies.Live, copies.Found) {
+		if c.Defect != copies.Outdated {
+			known = known.With(c.Slots.List()...)
+		}
+	}
 	b.Slots = b.Slots.Without(known)
 	if known == "" || b.Slots == "" || slices.ContainsFunc(dropped, func(v swarm.KeptVolume) bool { return v.Node == b.From }) {
 		return nil
@@ -214,7 +220,7 @@ func (t *term) plan(ctx context.Context, view *store.View, record swarm.StateBac
 		restores[r.Volume] = append(restores[r.Volume], r)
 	}
 	cluster, _ := view.Cluster()
-	in := recovery.Input{Cluster: cluster, Now: t.Store.Now(), Recovery: record.Recovery, Nodes: view.Nodes()}
+	in := recovery.Input{Cluster: cluster, Now: t.Store.Now(), Recovery: record.Recovery, Nodes: view.Nodes(), Targets: view.BackupTargets()}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, id := range record.Recovery.Volumes {

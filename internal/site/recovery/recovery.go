@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -114,6 +115,7 @@ type Input struct {
 	Now      time.Time
 	Recovery swarm.SiteRecovery
 	Nodes    []swarm.Node
+	Targets  []swarm.BackupTarget
 	Volumes  []Facts
 }
 
@@ -190,23 +192,31 @@ func (in Input) decide(v Facts) (progress LostVolume, start swarm.Backup) {
 
 // obstacle reports whether a volume cannot or must not be restored automatically.
 func (in Input) obstacle(v Facts, backup swarm.Backup) (LostVolume, bool) {
-	name, standby := v.shown(), v.Records[0].Standby
+	name := v.shown()
 	unlisted := slices.IndexFunc(v.Backups, func(b swarm.Backup) bool { return slices.Contains(in.Recovery.Unlisted, b.Offsite.Target) })
-	copies := slices.DeleteFunc(swarm.UnrecordedCopies(v.ID, in.Nodes, slices.Concat(v.Records, v.Former)), func(c swarm.KeptVolume) bool {
-		return !in.ready(c.Node) || c.Slots != "" && v.slots != "" && !c.Slots.Overlaps(v.slots) ||
-			c.Stamp.Supersedes(v.Records[0].Stamp) && !in.Cluster.Continues(c.Stamp)
-	})
+	onNodes := in.copiesOf(v).Where(func(c copies.Copy) bool { return in.ready(c.Node) })
+	found, hasFound := onNodes.OfKind(copies.Found).Where(func(c copies.Copy) bool {
+		ofRival := c.Stamp.Supersedes(v.Records[0].Stamp) && !in.Cluster.Continues(c.Stamp)
+		return c.Stamp.UID != "" && !v.Records[0].Stamp.Supersedes(c.Stamp) && !ofRival && c.Node != v.Records[0].Node
+	}).Newest()
+	standby, hasStandby := onNodes.OfKind(copies.Standby).Newest()
+	moved, _ := onNodes.OfKind(copies.Moved).Newest()
 	switch {
-	case len(copies) > 0: // a host that has kept its disk but has a new node ID
+	case hasFound: // a host that has kept its disk but has a new node ID
 		return LostVolume{
-			State: Waiting, Detail: in.hostname(copies[0].Node) + " has its files, which may be newer than any backup",
-			Remedy: fmt.Sprintf("gitswarm volume adopt %s --node %s", name, copies[0].Node),
+			State: Waiting, Detail: in.hostname(found.Node) + " has its files, which may be newer than any backup",
+			Remedy: fmt.Sprintf("gitswarm volume adopt %s --node %s", name, found.Node),
 		}, true
-	case standby.Usable() && in.ready(standby.Node):
+	case hasStandby:
 		// The copy has kept syncing since the state was backed up, so its recorded age says nothing.
 		return LostVolume{
 			State: Waiting, Detail: in.hostname(standby.Node) + " has a standby copy, which may be newer than any backup",
 			Remedy: "gitswarm volume failover " + v.selector(),
+		}, true
+	case moved.Taken.After(backup.Began):
+		return LostVolume{
+			State: Waiting, Detail: in.hostname(moved.Node) + " has a copy that a move left, which is newer than any backup",
+			Remedy: "gitswarm volume restore " + name + " " + moved.ID,
 		}, true
 	case unlisted >= 0:
 		return LostVolume{
@@ -260,14 +270,20 @@ func (in Input) attempt(v Facts, failed []swarm.Restore) (progress LostVolume, d
 	return LostVolume{State: Pending, Detail: refusal.Text}, true
 }
 
-// newestBackup returns the newest backup that can be read, or the zero value.
+// copiesOf returns the copies that hold data of the facts' replicas.
+func (in Input) copiesOf(v Facts) copies.List {
+	return copies.Of(v.ID, copies.State{
+		Now: in.Now, Cluster: in.Cluster, Nodes: in.Nodes, Records: slices.Concat(v.Records, v.Former), Backups: v.Backups, Targets: in.Targets,
+	}).OfSlots(v.slots)
+}
+
+// newestBackup returns the newest backup that can be read, or the zero value. A failed drill does not rule it out,
+// because an older one would silently cost more data.
 func (in Input) newestBackup(v Facts) swarm.Backup {
-	for _, b := range slices.Backward(v.Backups) {
-		if b.Good() && (b.Offsite.Stored() || in.ready(b.Node)) {
-			return b
-		}
-	}
-	return swarm.Backup{}
+	newest, _ := in.copiesOf(v).OfKind(copies.Backup).Where(func(c copies.Copy) bool {
+		return c.Readable() && c.Defect != copies.Forked && (c.Target != "" || in.ready(c.Node))
+	}).Newest()
+	return newest.Backup
 }
 
 func (v Facts) using(backup string, progress LostVolume) LostVolume {

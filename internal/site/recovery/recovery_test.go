@@ -23,7 +23,8 @@ func lostSite() Input {
 	awaited := swarm.NodeDescription{Volumes: &swarm.VolumeReport{Awaited: true}}
 	return Input{
 		Now: began.Add(time.Minute), Recovery: swarm.SiteRecovery{Began: began, After: began.Add(10 * time.Second)},
-		Nodes: []swarm.Node{{ID: "new", State: swarm.NodeReady}, {ID: "old", State: swarm.NodeDown, Description: awaited}, {ID: "other", State: swarm.NodeDown}},
+		Nodes:   []swarm.Node{{ID: "new", State: swarm.NodeReady}, {ID: "old", State: swarm.NodeDown, Description: awaited}, {ID: "other", State: swarm.NodeDown}},
+		Targets: []swarm.BackupTarget{{Name: "s3"}},
 		Volumes: []Facts{{
 			ID: "shop/data", Mounted: true, Records: []swarm.KeptVolume{{ID: "shop/data", Node: "old"}},
 			Backups: []swarm.Backup{offsiteBackup("1"), offsiteBackup("2"), local},
@@ -59,6 +60,9 @@ func TestDecide(t *testing.T) {
 		{"files on a reinstalled host are not overruled", func(in *Input, _ *Facts) {
 			in.Nodes[0].Description.Volumes = &swarm.VolumeReport{Copies: []swarm.VolumeCopy{{ID: "shop/data", Stamp: swarm.VolumeStamp{UID: "u"}}}}
 		}, Waiting, "", "volume adopt shop/data --node new"},
+		{"a newer copy that a move left is not overruled", func(_ *Input, v *Facts) {
+			v.Former = []swarm.KeptVolume{{ID: "shop/data", Node: "new", Move: &swarm.VolumeMove{To: "old", Ended: began.Add(-time.Minute)}}}
+		}, Waiting, "", "volume restore shop/data moved"},
 		{"a target is listed first", func(in *Input, _ *Facts) { in.Recovery.Unlisted = []string{"s3"} }, Waiting, "", "volume restore"},
 		{"an unrelated target delays nothing", func(in *Input, _ *Facts) { in.Recovery.Unlisted = []string{"nas"} }, Pending, "2", ""},
 		{"a volume without a backup waits", func(_ *Input, v *Facts) { v.Backups = v.Backups[2:] }, Waiting, "", "volume abandon shop/data"},
