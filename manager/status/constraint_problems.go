@@ -134,6 +134,44 @@ func (s Snapshot) nodeToLabel(service swarm.Service) (swarm.NodeID, []string) {
 	return "", nil
 }
 
+// postponed removes the commands of options that cannot work until a service has a node.
+func postponed(options []Option, service swarm.Service) []Option {
+	for i, option := range options {
+		if option.Command != "" {
+			options[i] = Option{Kind: option.Kind, Text: option.Text + " (once a node can run " + service.Name + ")"}
+		}
+	}
+	return options
+}
+
+// roomOption says how to get a node for the restore of a lost copy. It returns false if there is one.
+func (s Snapshot) roomOption(r swarm.StackRecord, v swarm.KeptVolume) (option Option, needed bool) {
+	_, users := s.usersOf(v.ID)
+	if s.there(v.Node) || len(users) == 0 {
+		return option, false
+	}
+	next := s.nextContent(r)
+	canShare := volumeslots.Directories(v.ID, r.Name, users, cmp.Or(v.Slots, "1")) != nil
+	option = Option{Kind: "place", Text: "Add a node that can run " + users[0].Name + ", because none of the others can take this data"}
+	for i := range s.Nodes {
+		node := &s.Nodes[i]
+		taken := slices.ContainsFunc(s.recordsOf(v.ID), func(other swarm.KeptVolume) bool { return other.Node == node.ID && other.Current() })
+		refuses := func(service swarm.Service) bool {
+			changed, stays := next.Service(service.Name)
+			fits := service.Fits(node) || stays && changed.Fits(node)
+			return !fits || taken && (!canShare || service.MaxPerNode == 1)
+		}
+		switch {
+		case node.State == swarm.NodeDown || slices.ContainsFunc(users, refuses):
+		case node.Availability == swarm.NodeActive:
+			return Option{}, false
+		default:
+			option = Option{"place", "Let " + s.Hostname(node.ID) + ", which is " + string(node.Availability) + ", take the data", "gitswarm node activate " + s.nodeArgument(node.ID)}
+		}
+	}
+	return option, true
+}
+
 // misplacedVolumes returns the copies of the first volume that keeps replicas of a service on nodes that its
 // constraints exclude. The copies on lost nodes have their own problem.
 func (s Snapshot) misplacedVolumes(r swarm.StackRecord, service swarm.Service) (misplaced []swarm.KeptVolume) {

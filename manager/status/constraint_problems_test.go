@@ -58,3 +58,19 @@ func TestReplicaIsNotMovedOntoAnotherReplicasCopy(t *testing.T) {
 		t.Errorf("got %+v, want a move of the first copy to the free node", got)
 	}
 }
+
+func TestRestoreIsNotSuggestedWithoutANodeForIt(t *testing.T) {
+	e := newReplicatedEstate()
+	b := e.backup(time.Hour)
+	b.Slots, b.Node = "2", "w1"
+	e.down(2)
+	e.Nodes[2].Availability = swarm.NodeDrained
+	want := []string{"gitswarm node inspect w2", "gitswarm node activate w3", "gitswarm volume abandon shop/data --node w2"}
+	if got := commandsOf(e.lostVolumeProblems()[0]); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	e.db().Task.Mounts[0].Subpath = "data-{{.Task.Slot}}"
+	if got := commandsOf(e.lostVolumeProblems()[0]); summarize(got[1]) != "backup" {
+		t.Errorf("got %q, want a restore, because replicas with a directory each can share a node", got)
+	}
+}

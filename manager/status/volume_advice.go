@@ -134,18 +134,16 @@ func (s Snapshot) nodeArgument(id swarm.NodeID) string {
 // finally with an empty volume.
 func (s Snapshot) recoveryOptions(v swarm.KeptVolume) []Option {
 	list := s.copiesOf(v.ID)
-	options := append(s.restoreOptions(list, v), s.abandonOption(list, v))
+	restores, abandon := s.restoreOptions(list, v), []Option{s.abandonOption(list, v)}
 	r, users := s.usersOf(v.ID)
-	at := slices.IndexFunc(users, func(service swarm.Service) bool { return s.isPinned(r, service) })
-	if at < 0 {
-		return options
+	if at := slices.IndexFunc(users, func(service swarm.Service) bool { return s.isPinned(r, service) }); at >= 0 {
+		return append(s.unpinOptions(users[at]), postponed(slices.Concat(restores, abandon), users[at])...)
 	}
-	for i, option := range options { // these commands would fail, or leave the service without a node
-		if option.Command != "" {
-			options[i] = Option{Kind: option.Kind, Text: option.Text + " (once a node can run " + users[at].Name + ")"}
-		}
+	possible := slices.ContainsFunc(restores, func(o Option) bool { return o.Command != "" })
+	if option, needed := s.roomOption(r, v); needed && possible {
+		return slices.Concat([]Option{option}, postponed(restores, users[0]), abandon)
 	}
-	return append(s.unpinOptions(users[at]), options...)
+	return append(restores, abandon...)
 }
 
 // restoreOptions offers the best copy of each kind, the newest data first. Copies with a defect follow, and
