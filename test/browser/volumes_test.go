@@ -30,4 +30,8 @@ func TestLostVolumeShowsItsCopyAndTheWaysOut(t *testing.T) {
 		}
 		v.checkAccessibility(page)
 	}
+	v.do(chromedp.Navigate(v.url + "/#/volumes/shop/data"))
+	v.waitFor("[aria-labelledby=copies] tbody tr:nth-child(2) th", "standby")
+	v.waitText("unreachable")
+	v.checkAccessibility("the volume's page")
 }

@@ -37,7 +37,7 @@ export function FailOver({ volume, lost }) {
   return html`<${Operation} name=${lost ? "Fail over" : "Switch over"} subject=${volume.id} danger=${lost} plan=${plan} run=${run} />`;
 }
 
-const copyNames = { volume: "The current data", backup: "Another backup", standby: "The standby copy", moved: "The copy that a move left" };
+const copyNames = { volume: "The current data", backup: "Another backup", standby: "The standby copy", moved: "The copy that a move left", aside: "Data that was set aside" };
 
 function describeNewer({ kind, node, taken, reachable }) {
   const copy = `${copyNames[kind] ?? "An unrecorded copy"} ${node ? `on ${node}` : "off-site"}`;
@@ -45,24 +45,25 @@ function describeNewer({ kind, node, taken, reachable }) {
   return `${copy} ${taken ? `is newer (${ago(taken)})` : "may be newer"}${reachable ? "" : ", but unreachable"}.`;
 }
 
-// Restore uses the cluster's choice of backup if none is given.
-export function Restore({ volume, backup }) {
+// Restore brings back the copy with an ID. The node is needed if several have such a copy.
+export function Restore({ volume, id, node, replicas }) {
+  const request = { volume: volume.id, copy: id, copy_node: node, replicas };
   const plan = async () => {
-    const { backup: { id, began }, node, newer, note } = await post("restores/plan", { volume: volume.id, backup });
+    const { backup, copy, node: to, newer, note } = await post("restores/plan", request);
+    const source = copy ? `${copyNames[copy.kind] ?? "An unrecorded copy"} on ${copy.hostname}` : `Backup ${id}`;
     return {
-      id, text: `Backup ${id} will replace the data of ${volume.id} on ${node}, and its services will restart.`,
-      losses: [writesSince(began)], warnings: [note, ...newer.map(describeNewer)].filter(Boolean),
-      command: `gitswarm volume restore ${volume.id} --backup ${id}`,
+      text: `${source} will replace the data of ${volume.id} on ${to}, and its services will restart.`,
+      losses: [writesSince(copy?.taken ?? backup.began)], warnings: [note, ...newer.map(describeNewer)].filter(Boolean),
+      command: `gitswarm volume restore ${volume.id} ${id}${replicas ? ` --replica ${replicas}` : ""}`,
     };
   };
-  return html`<${Operation} name="Restore" subject=${backup ?? volume.id} danger plan=${plan}
-    run=${({ id }) => post("restores", { volume: volume.id, backup: id }).then(silent)} />`;
+  return html`<${Operation} name="Restore" subject=${id} danger plan=${plan} run=${() => post("restores", request).then(silent)} />`;
 }
 
 export function Undo({ copy: { volume, node, hostname, id } }) {
   const plan = async () => ({
     text: `The data that ${hostname} set aside becomes ${volume}. Its services will restart, and any current data is set aside for a day.`,
-    losses: [], warnings: [], command: `gitswarm volume undo ${volume} ${id}`,
+    losses: [], warnings: [], command: `gitswarm volume restore ${volume} ${id}`,
   });
   return html`<${Operation} name="Bring back" subject=${volume} danger plan=${plan} run=${() => post("undo", { volume, node, id }).then(silent)} />`;
 }

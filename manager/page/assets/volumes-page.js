@@ -61,10 +61,10 @@ function Volume({ id }) {
   return html`
     ${!copies.length && html`<${Notice}>No node has a current copy of this volume.<//>`}
     ${copies.map((copy) => html`<${Summary} key=${keyOf(copy)} volume=${copy} />`)}
-    ${problems.map((item) => item.advice && html`<${Recovery} key="recovery" volume=${volume} problem=${item} />`)}
+    ${problems.map((item) => item.advice && html`<${Recovery} key=${item.id} volume=${volume} problem=${item} />`)}
     <${Problems} problems=${selectProblems(({ subject, advice }) => subject === id && !advice)} of=${id} />
     <${OperatorsOnly} what="Backing up, restoring or failing over" />
-    <${SetAside} id=${id} />
+    <${Copies} volume=${volume} />
     <${Restores} volume=${volume} />
     <${Backups} volume=${volume} />`;
 }
@@ -84,26 +84,47 @@ function Summary({ volume }) {
 // Recovery lists the options of `gitswarm status`. Starting with an empty volume deliberately has no button.
 function Recovery({ volume, problem }) {
   const action = ({ kind, command }) => {
-    if (kind === "wait") return html`<a href=${linkTo("machines", volume.hostname)}>View node</a>`;
+    const argument = (before) => new RegExp(` ${before} ([^\\s-]\\S*)`).exec(command)?.[1];
+    const id = argument("restore \\S+");
+    if (kind === "wait") return html`<a href=${linkTo("machines", argument("inspect"))}>View node</a>`;
     if (kind === "failover" && canOperate()) return html`<${FailOver} volume=${volume} lost />`;
-    if (kind === "restore" && canOperate()) return html`<${Restore} volume=${volume} backup=${/--backup (\S+)/.exec(command)?.[1]} />`;
+    if (id && canOperate()) return html`<${Restore} volume=${volume} id=${id} node=${argument("--node")} replicas=${argument("--replica")} />`;
     return html`<${Command} text=${command} />`;
   };
-  return html`<section class="card lost" aria-labelledby="recovery">
-    <h2 id="recovery">${volume.id} ${problem.text}</h2>
+  return html`<section class="card lost" aria-label="Recovery of ${volume.id}: ${problem.text}">
+    <h2>${volume.id} ${problem.text}</h2>
     <p class="muted">Compare the ages: writes that are newer than the copy you choose are lost.</p>
     <ol class="choices">${problem.advice.options.map((option) => html`
       <li key=${option.kind + option.command}><span>${option.text}</span>${option.command && action(option)}</li>`)}</ol>
   </section>`;
 }
 
-// SetAside lists the data that an undo can bring back, of one volume or of all.
-function SetAside({ id }) {
-  const [all] = useResource("v1/volumes/aside");
-  const copies = all?.filter((copy) => !id || copy.volume === id);
+// Copies is the list of `gitswarm volume inspect`.
+function Copies({ volume }) {
+  const [copies, problem] = useResource("v1/volumes/copies", { volume: volume.id });
+  const state = ({ reachable, defect, verified }) => html`
+    <${StatusBadge} word=${reachable && !defect ? "ok" : "unusable"} />${detail([!reachable && "unreachable", defect, verified && "verified"].filter(Boolean).join(", "))}`;
+  const action = ({ id, kind, node, reachable }) => {
+    if (kind === "live" || !reachable) return null;
+    if (kind === "standby" && isLost(volume)) return null; // Recovery offers the failover
+    return html`<${Restore} volume=${volume} id=${id} node=${kind === "backup" ? undefined : node} />`;
+  };
+  return html`<section aria-labelledby="copies"><h2 id="copies">Copies</h2>
+    <${Table} rows=${copies} problem=${problem} keyOf=${({ id, node }) => `${id} ${node}`} empty="No copy of this volume is known." columns=${{
+      Copy: ({ id, kind }) => html`${id}${detail(kind !== id && kind)}`, State: state, "Stored on": (copy) => copy.where, Slots: (copy) => copy.replicas,
+      Identity: ({ uid, generation, epoch }) => uid && html`${uid.slice(0, 8)}/${generation}${detail(epoch && `epoch ${epoch}`)}`,
+      "Data from": (copy) => (copy.complete ? "now" : age(copy.taken)), Size: (copy) => copy.size && bytes(copy.size), Actions: canOperate() && action,
+    }} />
+  </section>`;
+}
+
+// SetAside lists the data of all volumes that nodes keep for a day.
+function SetAside() {
+  const [copies] = useResource("v1/volumes/aside");
   return copies?.length > 0 && html`<section aria-labelledby="aside"><h2 id="aside">Set aside for a day</h2>
     <${Table} rows=${copies} keyOf=${(copy) => `${copy.volume} ${copy.node} ${copy.id}`} columns=${{
-      Volume: (copy) => copy.volume, Node: (copy) => copy.hostname, Reason: (copy) => copy.reason, Since: (copy) => age(copy.since),
+      Volume: (copy) => html`<a href=${linkTo("volumes", copy.volume)}>${copy.volume}</a>`,
+      Node: (copy) => copy.hostname, Reason: (copy) => copy.reason, Since: (copy) => age(copy.since),
       Actions: canOperate() && ((copy) => html`<${Undo} copy=${copy} />`),
     }} />
   </section>`;
@@ -115,7 +136,7 @@ function Restores({ volume }) {
   const stateOf = ({ phase }) => ({ done: "complete", failed: "failed" })[phase] ?? "restoring";
   return (problem || restores?.length > 0) && html`<section aria-labelledby="restores"><h2 id="restores">Restores in the last day</h2>
     <${Table} rows=${restores} problem=${problem} columns=${{
-      Backup: (restore) => restore.backup || "undo",
+      From: (restore) => restore.backup || restore.copy || restore.undo,
       State: (restore) => html`<${StatusBadge} word=${stateOf(restore)} />${detail(restore.problem ?? restore.step ?? restore.warning)}`,
       Started: (restore) => age(restore.began), Node: (restore) => restore.node, "Started by": (restore) => restore.by,
       Actions: canOperate() && ((restore) => restore.step && html`<${CancelRestore} volume=${volume} />`),
@@ -132,7 +153,7 @@ function outcome({ ended, problem, usable = true, note, offsite }) {
 function Backups({ volume }) {
   const [backups, problem] = useResource("v1/volumes/backups", { volume: volume.id });
   const actions = (backup) => (backup.ended
-    ? !backup.problem && html`<${Verify} volume=${volume} backup=${backup.id} /><${Restore} volume=${volume} backup=${backup.id} />`
+    ? !backup.problem && html`<${Verify} volume=${volume} backup=${backup.id} /><${Restore} volume=${volume} id=${backup.id} />`
     : html`<${CancelBackup} volume=${volume} />`);
   return html`<section aria-labelledby="backups"><h2 id="backups">Backups</h2>
     <${Table} rows=${backups?.toReversed()} problem=${problem}
