@@ -114,6 +114,9 @@ expect_end() {
 # pause_jobs: a type whose server has scheduled jobs replaces this.
 pause_jobs() { connect; }
 
+# log_in fails unless the container's variables name a login and a database that work.
+log_in() { connect; }
+
 # judge OUTPUT: prints the first row of a query's output, and fails if its first value is false.
 judge() {
 	row=${1%%"$newline"*}

@@ -76,6 +76,10 @@ func Check(kind swarm.DatabaseType) []string {
 	return command(kind, "check")
 }
 
+// LogIn returns a command that fails unless the server has the database and accepts the login that the
+// container's variables name.
+func LogIn(kind swarm.DatabaseType) []string { return command(kind, "log_in") }
+
 // Client returns a command that runs the database's own client, logged in.
 func Client(kind swarm.DatabaseType) []string { return command(kind, "client") }
 

@@ -77,8 +77,8 @@ func mysqlRefresh(s server) refresh {
 	s.init, s.client = "", "MYSQL_PWD=$PASSWORD "+login+`-u "$MYSQL_USER" "$MYSQL_DATABASE"`
 	s.seed = "CREATE TABLE item (id int PRIMARY KEY, note text); INSERT INTO item VALUES (1, 'USE `shop`; shop.item DEFINER=`shop`@`%`');" + `
 		CREATE TABLE log (item int, FOREIGN KEY (item) REFERENCES item (id));
-		CREATE TRIGGER logged AFTER INSERT ON item FOR EACH ROW INSERT INTO shop.log VALUES (NEW.id);
-		CREATE FUNCTION label() RETURNS text RETURN (SELECT CONCAT('shop.item ', MAX(shop.id), ' ', CURRENT_USER()) FROM shop.item shop);
+		CREATE TRIGGER logged AFTER INSERT ON shop.item FOR EACH ROW INSERT INTO shop.log SELECT NEW.id AS shop;
+		CREATE FUNCTION label() RETURNS text RETURN (SELECT CONCAT('shop.item ', MAX(shop.id), ' ', CURRENT_USER()) FROM shop.item shop, shop.item other WHERE other.id = 1);
 		CREATE VIEW z AS SELECT shop.note FROM item shop WHERE shop.id = 1; CREATE VIEW a AS SELECT note, shop.label() AS label FROM z;
 		CREATE EVENT nightly ON SCHEDULE EVERY 1 DAY STARTS '2037-01-01' DO DELETE FROM shop.log;
 		/*M! CREATE SEQUENCE ids START 50 */; CREATE TABLE ticket (id int DEFAULT /*!80000 50 */ /*M! NEXTVAL(ids) */);`

@@ -170,6 +170,8 @@ expect_login() {
 		fail "$app_user cannot log in to the restored database: $error"
 }
 
+log_in() { connect && expect_login; }
+
 # find_files OPTION...: sets data, given the options of the service's command.
 find_files() {
 	args=$(printf '%s\n' "$@")

@@ -93,14 +93,17 @@ function rename_database(    at, found) {
 
 # In shop.item, shop is a database, unless the statement also has a table or an alias of that name.
 # Then it is one only where a column cannot be meant.
-function rename_qualifiers(    at, before, shadowed) {
+function rename_qualifiers(    at, before, clause, shadowed, table) {
 	if (old == "" || old == "*" || old == new) return
-	for (at = 1; at <= count; at++) if (name(token[at]) == old && token[at + 1] != ".") shadowed = 1
+	for (at = 1; at <= count; at++) if (name(token[at]) == old && token[at + 1] !~ /^[.@]$/) shadowed = 1
 	for (at = 1; at <= count; at++) {
-		if (name(token[at]) == old && token[at + 1] == "." && token[at - 1] != "." && token[at - 1] != "@") {
-			if (!shadowed || token[at + 3] ~ /^[.(]$/ || before ~ /^(FROM|JOIN|STRAIGHT_JOIN|INTO|UPDATE|TABLE|CALL|REFERENCES|NEXTVAL)$/) token[at] = identifier(new)
+		if (name(token[at]) == old && token[at + 1] == "." && token[at - 1] !~ /^[.@]$/) {
+			table = before ~ /^(FROM|JOIN|STRAIGHT_JOIN|INTO|UPDATE|TABLE|TRUNCATE|EXISTS|CALL|REFERENCES|TRIGGER|NEXTVAL|FOR)$/ ||
+				before == "," && clause ~ /^(FROM|JOIN|UPDATE)$/ || before == "ON" && toupper(token[at - 2]) ~ /^(INSERT|UPDATE|DELETE)$/
+			if (!shadowed || table || token[at + 3] ~ /^[.(]$/) token[at] = identifier(new)
 		}
 		if (token[at] != "(") before = toupper(token[at])
+		if (before ~ /^(SELECT|FROM|JOIN|UPDATE|ON|WHERE|SET|BY|HAVING|INTO|;|\))$/) clause = before
 	}
 }
 

@@ -139,6 +139,12 @@ expect_login() {
 	error=$(export PGDATABASE="$database" && sql -c 'SELECT 1' 2>&1) || fail "$PGUSER cannot log in to the restored database $database: ${error##*FATAL:  }"
 }
 
+# The official image trusts local connections, so only the container's address tests the password.
+log_in() {
+	connect
+	read -r PGHOST </proc/sys/kernel/hostname && PGCONNECT_TIMEOUT=10 && export PGCONNECT_TIMEOUT && expect_login
+}
+
 files_owner() {
 	read_settings
 	# A standby takes no writes, and without a password the image has not created the accounts.
@@ -165,7 +171,7 @@ adopt_files() {
 		kill -0 $server 2>/dev/null || fail "$(tail -n 1 "$work/log")"
 		sleep 1
 	done
-	adopt_database && adopt_logins '' && ask 'ALTER ROLE :"new" SUPERUSER LOGIN' '' "$admin" && set_password "$admin" "$password" || exit
+	adopt_database && adopt_logins "$(matching "$admin" contains "$(list_logins)")" && ask 'ALTER ROLE :"new" SUPERUSER LOGIN' '' "$admin" && set_password "$admin" "$password" || exit
 	PGUSER=$admin
 	ask "DROP ROLE $scratch" && expect_login || exit
 	kill -INT $server && wait $server && rm -rf "$work"
