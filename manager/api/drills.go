@@ -14,6 +14,7 @@ type verifyBackupBody struct {
 
 func (s *Server) drillRoutes(to router) {
 	add(to, acting("verify-volume-backup", "/v1/volumes/backups/verify", "Test a backup by restoring it into a scratch copy"), s.verifyBackup)
+	s.openCopyRoute(to)
 }
 
 func (s *Server) verifyBackup(ctx context.Context, in *struct{ Body verifyBackupBody }) (*body[Restore], error) {

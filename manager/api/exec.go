@@ -73,21 +73,29 @@ func (s *Server) talk(w http.ResponseWriter, r *http.Request, request swarm.Exec
 	}
 	defer process.Close()
 
-	conn, buffered, err := http.NewResponseController(w).Hijack()
+	conn, framed, err := upgrade(w)
 	if err != nil {
-		failure.Refuse(w, fmt.Errorf("upgrade connection: %w", err))
+		failure.Refuse(w, err)
 		return
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Time{}) // a conversation may be silent for hours
-	fmt.Fprintf(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: %s\r\n\r\n", frames.Protocol)
-	framed := frames.New(buffered, conn)
 	inputEnded := forwardInput(framed, process)
 	if err := converse(ctx, conn, framed, process); err != nil {
 		_ = framed.Fail(s.withHostnames(err)) // the client may be gone, too
 	}
 	process.Close()
 	linger(ctx, conn, inputEnded)
+}
+
+// upgrade switches a connection to the frame protocol.
+func upgrade(w http.ResponseWriter) (net.Conn, *frames.Frames, error) {
+	conn, buffered, err := http.NewResponseController(w).Hijack()
+	if err != nil {
+		return nil, nil, fmt.Errorf("upgrade connection: %w", err)
+	}
+	_ = conn.SetDeadline(time.Time{}) // a conversation may be silent for hours
+	fmt.Fprintf(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: %s\r\n\r\n", frames.Protocol)
+	return conn, frames.New(buffered, conn), nil
 }
 
 // lingerTimeout is how long a client may take to read its result and disconnect.

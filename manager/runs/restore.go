@@ -20,8 +20,8 @@ func RestoreSpec(id swarm.TaskID, service swarm.Service, r swarm.Restore, idle b
 	// A built-in restore command waits for the server itself. The health check might not pass
 	// before the data is loaded.
 	builtIn := r.Phase == swarm.RestoreLoading && service.Backup.Type != ""
-	// An automatic drill asks the server itself, because the health check might need the network.
-	unchecked := idle || builtIn || r.Staging.Automatic && service.Backup.Type != ""
+	// An automatic drill and an open copy ask the server itself, because the health check might need the network.
+	unchecked := idle || builtIn || r.Staging.Open || r.Staging.Automatic && service.Backup.Type != ""
 	task := &swarm.RestoreTask{Checked: !unchecked, Shadowed: make(map[string]swarm.VolumeID)}
 	spec := Spec(service, swarm.Once{Waits: idle, Restore: task}, "", "")
 	spec.Health, spec.PostStart, spec.PreStop = service.Task.Health, service.Task.PostStart, service.Task.PreStop

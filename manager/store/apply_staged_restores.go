@@ -45,7 +45,7 @@ func (ch *change) putStaged(old, next swarm.Restore) error {
 	put(ch.txn, tableRestores, next)
 	ch.marks.stack(next.Service.Stack())
 	if next.Staging.Drill {
-		if next.Phase == swarm.RestoreReturning && next.Staging.Failure != "" { // nothing else records this outcome
+		if next.Phase == swarm.RestoreReturning && next.Staging.Failure != "" && !next.Staging.Open { // nothing else records this outcome
 			text := fmt.Sprintf("the restore drill of volume %s ended without a result: %s", ch.shown(next.Volume), next.Problem)
 			ch.event(swarm.Event{Kind: "backup", Stack: next.Service.Stack(), Node: next.To, Text: text})
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/security/secretspec"
@@ -37,9 +38,29 @@ func (t *term) databaseEnv(ctx context.Context, kind swarm.DatabaseType, spec sw
 	return dbdump.Env(kind, spec), err
 }
 
-// foreign reports whether a job's data may come from another stack, which has its own names and passwords.
+// loginTimeout limits a test of the running service's login.
+const loginTimeout = 20 * time.Second
+
+// database returns the type of database whose data a job restores, or "".
+func (job *restoreJob) database() swarm.DatabaseType {
+	service := job.service
+	otherVolume := func(m swarm.Mount) bool {
+		return m.Kind == swarm.MountVolume && m.Source != "" && !m.ReadOnly && !job.restores(&m)
+	}
+	if slices.ContainsFunc(service.Task.Mounts, otherVolume) { // only the path tells which of them has the data
+		service.Task.Mounts, service.Image.Ports = slices.DeleteFunc(slices.Clone(service.Task.Mounts), otherVolume), nil
+	}
+	return dbdump.Detect(service)
+}
+
+// foreign reports whether a job's data may come from another stack or cluster, which has its own names and passwords.
 func (t *term) foreign(job *restoreJob) bool {
-	return job.Staging.Copy == copies.File || job.Staging.Source != "" && t.Store.View().VolumeOwner(job.Staging.Source) != job.Service.Stack()
+	view := t.Store.View()
+	cluster, _ := view.Cluster()
+	target, _ := view.BackupTarget(job.backup.Offsite.Target)
+	otherCluster := target.ReadOnly && job.backup.Node == "" && !cluster.Rehearsal
+	otherStack := job.Staging.Source != "" && view.VolumeOwner(job.Staging.Source) != job.Service.Stack()
+	return otherCluster || otherStack || job.Staging.Copy == copies.File
 }
 
 // restoreEnv returns the variables that tell a built-in command about the restore.
@@ -56,14 +77,42 @@ func (t *term) restoreEnv(job *restoreJob) []string {
 	return []string{dbdump.VolumeEnv(paths)}
 }
 
-// adoptFiles gives the staged files of another stack's database the names and passwords of the
-// destination. Other files stay as they are.
+// testLogin notes whether the service's variables name a login that its running database accepts. They may
+// not, because an image applies them only to an empty volume.
+func (t *term) testLogin(ctx context.Context, job *restoreJob) error {
+	if replica, _ := newestReplica(t.Store.View(), job.Restore); replica.Status.State == swarm.TaskHealthy && job.database() != swarm.Redis {
+		limited, cancel := context.WithTimeout(ctx, loginTimeout)
+		defer cancel()
+		job.loginWorks = t.Nodes.Command(limited, swarm.ExecRequest{Task: replica.ID, Args: dbdump.LogIn(job.database())}, nil, io.Discard) == nil
+	}
+	return nil
+}
+
+// keepLogin adopts a stack's own files if they refuse a login that worked, as after a change of password.
+func (t *term) keepLogin(ctx context.Context, job *restoreJob) error {
+	if !job.loginWorks {
+		return nil
+	}
+	unchecked := *job // its health check may need the login; see runs.RestoreSpec
+	unchecked.service.Backup = &swarm.BackupPolicy{Type: job.database()}
+	task, err := t.startTask(ctx, &unchecked, 0)
+	if err != nil {
+		return fmt.Errorf("the service did not start on the restored data: %w", err)
+	}
+	refused := t.command(ctx, swarm.ExecRequest{Task: task, Args: dbdump.LogIn(job.database())}, nil, io.Discard)
+	if _, err := t.stopTask(ctx, task); err != nil || refused == nil {
+		return err
+	}
+	return t.adoptFiles(ctx, job)
+}
+
+// adoptFiles gives the staged files of a database the names and passwords of the destination.
 func (t *term) adoptFiles(ctx context.Context, job *restoreJob) error {
 	spec, err := t.unsealed(ctx, job.service.Task)
 	if err != nil {
 		return environmentError{err}
 	}
-	findOwner, adopt := dbdump.AdoptFiles(dbdump.Detect(job.service), spec)
+	findOwner, adopt := dbdump.AdoptFiles(job.database(), spec)
 	if adopt == nil {
 		return nil
 	}
@@ -75,8 +124,8 @@ func (t *term) adoptFiles(ctx context.Context, job *restoreJob) error {
 	if err == nil && owner.String() != "" {
 		err = t.command(ctx, swarm.ExecRequest{Task: task, Args: adopt, Env: t.restoreEnv(job), User: owner.String()}, nil, io.Discard)
 	}
-	if err != nil {
-		return fmt.Errorf("the files could not be given the database name and passwords of %s (--skip-verify keeps those of the source): %w", job.Service, err)
+	if err != nil && !job.Staging.Open { // a user can still look at an open copy
+		return fmt.Errorf("the files could not be given the database name and passwords of %s (--skip-verify keeps those that they have): %w", job.Service, err)
 	}
 	_, err = t.stopTask(ctx, task)
 	return err

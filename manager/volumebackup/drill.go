@@ -73,7 +73,7 @@ func (t *term) beginRequestedDrill(ctx context.Context, volume swarm.VolumeID, i
 // reconcileDrills starts the scheduled or automatic drill that has been due longest.
 func (t *term) reconcileDrills(ctx context.Context, targets []target) error {
 	view, now := t.Store.View(), t.Store.Now()
-	busy := slices.ContainsFunc(view.Restores(), func(r swarm.Restore) bool { return r.Phase < swarm.RestoreDone })
+	busy := slices.ContainsFunc(view.Restores(), func(r swarm.Restore) bool { return r.Phase < swarm.RestoreDone && !r.Staging.Open })
 	if busy || t.jobs.Busy(automaticDrillKey) || !t.Store.Speaks(swarm.RecoveryLevel) {
 		return nil // a drill must not slow down a real restore either
 	}
@@ -171,10 +171,11 @@ func drillDue(every time.Duration, history swarm.DrillHistory, image string, bac
 }
 
 // runningDrill returns the drill in progress, if any. One that only has to delete its copy does not
-// count, because its node may be down for a long time. Nor does an automatic one, which yields.
+// count, because its node may be down for a long time. Nor does an automatic one, which yields,
+// or an open copy.
 func runningDrill(view *store.View) (swarm.Restore, bool) {
 	for _, r := range view.Restores() {
-		if r.Staging.Drill && !r.Staging.Automatic && r.Phase < swarm.RestoreDone {
+		if r.Staging.Drill && !r.Staging.Automatic && !r.Staging.Open && r.Phase < swarm.RestoreDone {
 			return r, true
 		}
 	}

@@ -14,6 +14,10 @@ import (
 // recordDrill stores the result of a finished drill in its backup's record. It is idempotent. A
 // drill that was canceled or interrupted says nothing about the backup, so the previous result stays.
 func (t *term) recordDrill(ctx context.Context, r swarm.Restore) error {
+	if r.Staging.Open {
+		t.endOpen(r)
+		return nil
+	}
 	if r.Staging.Failure == swarm.RestoreCanceled {
 		t.drills.Delete(r.Volume) // it only yielded, so it need not back off
 	}

@@ -34,6 +34,7 @@ type restoreWorkers struct {
 	cancels sync.Map // context.CancelFunc of each restore that this leader is staging
 	cleaned sync.Map // failed restores whose staged copy is known to be deleted
 	filling sync.Map // in-place restores whose copy or command this leader started
+	open    sync.Map // *openCopy of each copy that a client has opened
 }
 
 // isRestoring reports whether a restore of volume is in progress. Drills do not count.
@@ -43,10 +44,10 @@ func isRestoring(view *store.View, volume swarm.VolumeID) bool {
 }
 
 // isDrilling reports whether a restore drill of volume is in progress. An automatic one, which yields,
-// does not count.
+// does not count. Nor does an open copy.
 func isDrilling(view *store.View, volume swarm.VolumeID) bool {
 	return slices.ContainsFunc(view.RestoresOf(volume), func(r swarm.Restore) bool {
-		return r.Staging.Drill && !r.Staging.Automatic && !r.Phase.Ended()
+		return r.Staging.Drill && !r.Staging.Automatic && !r.Staging.Open && !r.Phase.Ended()
 	})
 }
 
@@ -302,7 +303,9 @@ func (t *term) obstacle(view *store.View, r swarm.Restore) (swarm.RestoreFailure
 		return swarm.RestoreInterrupted, errors.New("interrupted by a leader change")
 	case r.Staging.Undo == "" && (!stackKnown || stack.Removing):
 		return swarm.RestoreCanceled, fmt.Errorf("stack %s was removed or renamed", r.Service.Stack())
-	case r.Staging.Drill && isRestoring(view, r.Volume):
+	case t.abandoned(r):
+		return swarm.RestoreCanceled, errClosed
+	case r.Staging.Drill && !r.Staging.Open && isRestoring(view, r.Volume):
 		return swarm.RestoreCanceled, errors.New("canceled by a restore of the volume")
 	case r.Staging.Automatic:
 		if work := otherWork(view, stack.Name, r.Volume, r.To, t.Store.Now()); work != "" {

@@ -33,6 +33,8 @@ type restoreJob struct {
 	exits   bool          // the service is a job, so its program must not run
 	boot    string        // swarm.NodeDescription.Instance of its node at the start
 
+	loginWorks bool // see testLogin
+
 	directories []string      // set if only these are restored, because other replicas share the copy
 	next        []restoreStep // the further restores that the request asks for
 	upload      io.ReadCloser // the file that takes the place of a backup
@@ -131,6 +133,15 @@ func (t *term) planDrill(ctx context.Context, view *store.View, s target, backup
 	if isRestoring(view, s.volume) || isDrilling(view, s.volume) {
 		return restoreJob{}, errors.New("a restore or restore drill of the volume is in progress; see `gitswarm status`")
 	}
+	job, err := t.newDrill(ctx, view, s, backup)
+	if err != nil {
+		return job, err
+	}
+	return job, t.place(ctx, view, &job)
+}
+
+// newDrill returns a drill that prefers the volume's node, and is not placed yet.
+func (t *term) newDrill(ctx context.Context, view *store.View, s target, backup swarm.Backup) (restoreJob, error) {
 	job, err := t.newJob(ctx, view, s, backup)
 	if err != nil {
 		return job, err
@@ -143,7 +154,7 @@ func (t *term) planDrill(ctx context.Context, view *store.View, s target, backup
 	if len(kept) > 0 {
 		job.Node = cmp.Or(layout{copies: kept}.copyOf(job.Slots.First()).Node, kept[0].Node)
 	}
-	return job, t.place(ctx, view, &job)
+	return job, nil
 }
 
 // newJob returns a restore of backup into the volume of s that has no node yet.

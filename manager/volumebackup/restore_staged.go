@@ -51,16 +51,20 @@ func (t *term) stage(ctx context.Context, job *restoreJob) error {
 	t.jobs.Go(func() { stop(t.watchSpace(ctx, node, staged, reserve)) })
 
 	drill := job.Staging.Drill
+	databaseFiles := job.backup.Files && job.database() != "" && !job.Staging.SkipVerify && (!drill || job.Staging.Open)
 	for _, step := range []struct {
 		phase  swarm.RestorePhase
 		needed bool
 		run    func(context.Context, *restoreJob) error
 	}{
 		{swarm.RestorePreparing, true, t.prepare},
-		{swarm.RestorePreparing, job.backup.Files && !job.Staging.SkipVerify && t.foreign(job), t.adoptFiles},
+		{swarm.RestorePreparing, databaseFiles && t.foreign(job), t.adoptFiles},
+		{swarm.RestorePreparing, databaseFiles && !t.foreign(job), t.testLogin},
 		{swarm.RestoreHolding, !drill, t.stopVolume},
 		{swarm.RestoreLoading, !job.backup.Files, t.load},
 		{swarm.RestoreLoading, job.directories != nil, t.completeStaged},
+		{swarm.RestoreLoading, databaseFiles, t.keepLogin},
+		{swarm.RestoreVerifying, job.Staging.Open, t.serve}, // ends only with an error
 		{swarm.RestoreVerifying, !job.Staging.SkipVerify, t.verify},
 	} {
 		if !step.needed {
@@ -248,6 +252,9 @@ func (t *term) load(ctx context.Context, job *restoreJob) error {
 	}
 	if err := t.removeUpload(ctx, job.Restore); err != nil {
 		return environmentError{err}
+	}
+	if job.Staging.Open && policy.Type != "" { // serve reports a failure
+		_ = t.command(ctx, swarm.ExecRequest{Task: task, Args: dbdump.PauseJobs(policy.Type), Env: env}, nil, io.Discard)
 	}
 	ended, err := t.stopTask(ctx, task)
 	if killed := ended.Exit != nil && *ended.Exit == exitKilled; err == nil && killed && policy.Type != "" && !job.exits {

@@ -178,7 +178,7 @@ func (t *term) wantsReplicas(ctx context.Context, view *store.View, r swarm.Rest
 // unwind ends a failed restore or drill. Its tasks are kept for their logs.
 func (t *term) unwind(ctx context.Context, r swarm.Restore) error {
 	desired := swarm.DesiredStop
-	if r.Staging.Automatic && r.Staging.Failure == swarm.RestoreCanceled { // something waits for its room or its stack
+	if (r.Staging.Automatic || r.Staging.Open) && r.Staging.Failure == swarm.RestoreCanceled { // something waits for its room or its stack
 		desired = swarm.DesiredRemove
 	}
 	if err := t.desire(ctx, tasksOf(t.Store.View(), r), desired); err != nil {

@@ -26,6 +26,7 @@ func Command(a *cli.App) *cobra.Command {
 		removeCommand(a),
 		undoCommand(a),
 		releaseCommand(a),
+		openCommand(a),
 		failoverCommand(a),
 		syncCommand(a),
 		adoptCommand(a),

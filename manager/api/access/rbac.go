@@ -85,6 +85,8 @@ func RequirementsFor(operation string) (Requirements, bool) {
 	case "back-up-volume", "cancel-volume-backup", "remove-volume-backup", "download-volume-backup", "verify-volume-backup",
 		"restore-volume", "restore-volume-file", "plan-volume-restore", "cancel-volume-restore", "sync-volume", "fail-over-volume", "undo-volume", "purge-aside":
 		return Requirements{Role: swarm.UserOperator}, true
+	case "open-volume-copy": // reads a backup, as a download does, and runs a process, as exec does
+		return Requirements{Role: swarm.UserOperator}, true
 	case "set-backup-target", "remove-backup-target", "get-backup-key", "back-up-state":
 		return Requirements{Role: swarm.UserAdmin}, true
 	case "announce", "announce-signed": // authenticated by the webhook secret, in the URL or as a signature
