@@ -156,12 +156,11 @@ func (r Restore) StagedVolume() VolumeID {
 
 // The node operations of a staged restore. BackupRequest.ID is the ID of the restore.
 const (
-	SwitchToStaged BackupTask = "switch"      // make the staged copy the volume, and set the previous contents aside under ID
-	DiscardStaged  BackupTask = "discard"     // delete the staged copy
-	CompleteStaged BackupTask = "complete"    // copy all but BackupRequest.Directories from the volume to the staged copy
-	StageAside     BackupTask = "stage aside" // copy the AsideCopy in BackupRequest.Undo to the staged copy
-	ListAside      BackupTask = "list aside"  // stream the volume's AsideCopy list
-	PackCopy       BackupTask = "pack copy"   // stream an archive of the copy whose ID is BackupRequest.ID
+	SwitchToStaged BackupTask = "switch"     // make the staged copy the volume, and set the previous contents aside under ID
+	DiscardStaged  BackupTask = "discard"    // delete the staged copy
+	CompleteStaged BackupTask = "complete"   // copy all but BackupRequest.Directories from the volume to the staged copy
+	ListAside      BackupTask = "list aside" // stream the volume's AsideCopy list
+	PackCopy       BackupTask = "pack copy"  // stream an archive of the copy whose ID is BackupRequest.ID
 )
 
 // UploadedFiles takes the place of the digest of an archive's files if a user has uploaded the archive.
