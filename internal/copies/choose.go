@@ -89,10 +89,11 @@ func (l List) beforeEmptyStart(now time.Time) (newest Copy, err error) {
 // recently in use. It may be unreachable, because older data is no substitute. An empty copy never hides data.
 func (l List) ForUndo() (Copy, bool) {
 	aside := l.OfKind(Aside)
-	if c, found := aside.Where(func(c Copy) bool { return c.Defect != Empty }).Newest(); found {
-		return c, true
+	lost := func(c Copy) bool { // unlike a retired standby copy of the live data
+		return !slices.ContainsFunc(l, func(live Copy) bool { return live.Kind == Live && live.Usable() && sameGeneration(live.Stamp, c.Stamp) })
 	}
-	return aside.Newest()
+	data := aside.Where(func(c Copy) bool { return c.Defect != Empty })
+	return slices.Concat(data.Where(lost), data, aside).Newest()
 }
 
 // Named returns the copies with an ID. There are several if nodes have one each, and the node is not given.

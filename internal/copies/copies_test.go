@@ -100,7 +100,8 @@ func TestUndoTakesTheDataThatWasLastInUse(t *testing.T) {
 	retired.Taken, idle.Taken = hour(4), hour(3)
 	for want, s := range map[string]copies.State{
 		"replaced": { // after a failover from w1, which is still down
-			Nodes:   []swarm.Node{down, node("w2", swarm.NodeReady, aside("replaced", swarm.AsideReplaced, 3, stamp(2, 2)))},
+			Nodes: []swarm.Node{down, node("w2", swarm.NodeReady, aside("replaced", swarm.AsideReplaced, 3, stamp(2, 2)),
+				aside("of the live data", swarm.AsideStandby, 6, stamp(3, 3)))},
 			Records: []swarm.KeptVolume{dropped, {ID: volume, Node: "w2", Stamp: stamp(3, 3)}},
 		},
 		copies.Pending: { // older data is no substitute for that on w1
