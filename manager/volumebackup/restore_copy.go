@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/control"
@@ -70,10 +71,11 @@ func (c chooser) copyFor(slots swarm.SlotSet) (from copies.Copy, err error) {
 
 // find returns the copy with an ID, unless it cannot be restored now.
 func (c chooser) find(id string) (copies.Copy, error) {
-	if _, err := findBackup(c.view, c.source(), id); err == nil && len(c.list.Named(id, c.request.CopyNode).OfKind(copies.Aside)) == 0 {
+	named := c.list.Named(id, c.request.CopyNode).Where(func(c copies.Copy) bool { return c.Kind != copies.Backup })
+	// Data that a restore set aside can have the ID of a backup from another cluster. Only its node selects it then.
+	if _, err := findBackup(c.view, c.source(), id); err == nil && (len(named) == 0 || c.request.CopyNode == "") {
 		return findBackupCopy(c.view, c.list, c.source(), id)
 	}
-	named := c.list.Named(id, c.request.CopyNode)
 	for _, narrower := range []func(copies.List) copies.List{
 		func(l copies.List) copies.List { return l.Named(id, c.request.Node) },
 		func(l copies.List) copies.List { return l.OfSlots(c.request.Slots) },
@@ -94,7 +96,7 @@ func (c chooser) find(id string) (copies.Copy, error) {
 			nodes = append(nodes, hostname(c.view, other.Node))
 		}
 		return copies.Copy{}, fmt.Errorf("nodes %s each have a copy with the ID %s; choose one with --node", strings.Join(nodes, " and "), id)
-	case id == copies.File || named[0].Kind == copies.Backup:
+	case id == copies.File:
 		return named[0], nil
 	}
 	return named[0], checkReachable(c.view, named[0])
@@ -141,7 +143,10 @@ func asBackup(c copies.Copy) swarm.Backup {
 func (l layout) usesInPlace(request control.RestoreRequest, step restoreStep, list copies.List) bool {
 	from := step.from
 	whole := step.slots == "" || from.Slots == "" || from.Slots == step.slots
-	if from.Volume != l.id || !whole || request.Node != "" && request.Node != from.Node {
+	shared := slices.ContainsFunc(l.copies, func(v swarm.KeptVolume) bool { // with replicas that must keep their directories
+		return v.Slots.Overlaps(from.Slots) && v.Slots.Without(from.Slots) != "" && l.directories(v.Slots) != nil
+	})
+	if from.Volume != l.id || !whole || shared || request.Node != "" && request.Node != from.Node {
 		return false
 	}
 	switch from.Kind {

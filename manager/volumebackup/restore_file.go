@@ -64,7 +64,7 @@ func identifyFile(head []byte) (swarm.Backup, error) {
 	case len(head) == 0:
 		return swarm.Backup{}, errors.New("the file is empty")
 	case bytes.HasPrefix(head, []byte("age-encryption.org/")), bytes.HasPrefix(head, []byte("-----BEGIN AGE ENCRYPTED FILE-----")):
-		return swarm.Backup{}, errors.New("the file is encrypted with age; decrypt it with `age -d -i KEY_FILE`, " +
+		return swarm.Backup{}, errors.New("the file is encrypted with age; decrypt it with `age -d -i KEY_FILE`, and decompress a dump with `zstd -d`, " +
 			"or add its bucket with `gitswarm backup target add` and restore the backup by its ID")
 	}
 	return swarm.Backup{ID: copies.File, Files: isVolumeArchive(head), Type: dbdump.TypeOf(head)}, nil
