@@ -183,6 +183,7 @@ var commandSetups = []commandSetup{
 	{prefix: "gitswarm backup download blog/uploads", before: []string{"gitswarm backup ls shop/data"}, overrides: map[string]string{"blog/uploads": "shop/data", "tar --zstd -t": "wc -c"}},                                     // a dump
 	{prefix: "gitswarm volume backup ", overrides: map[string]string{"gitswarm": "soon gitswarm"}},                                                                                                                               // the service must have been healthy for a while
 	{prefix: "gitswarm volume undo", before: []string{"soon gitswarm exec shop/db -- dd if=/dev/zero of=/data/old count=1", "soon gitswarm volume backup shop/data", "gitswarm volume restore shop/data", "gitswarm volume ls"}}, // an empty volume is not set aside
+	{prefix: "gitswarm volume restore shop/data --file", before: []string{"gitswarm backup download shop/data -o shop.sql"}},
 	{prefix: "gitswarm volume restore", before: []string{"gitswarm backup ls shop/data"}},
 }
 
@@ -219,6 +220,7 @@ var skippedCommands = []struct {
 	{prefix: "gitswarm volume backup shop/data --cancel", reason: "needs a running backup; covered by backup_cancel_test.go"},
 	{prefix: "gitswarm volume restore staging/", reason: "needs a second stack with the same service"},
 	{prefix: "gitswarm kv session rm", reason: "needs an application's session; covered by kv.txtar"},
+	{prefix: "gitswarm volume restore shop/data standby", reason: "needs a standby copy; covered by test/operations"},
 	{prefix: "gitswarm volume failover", reason: "needs a standby copy; covered by standby_test.go"},
 	{prefix: "gitswarm volume sync", reason: "needs a standby copy; covered by standby_test.go"},
 	{prefix: "gitswarm volume adopt", reason: "needs a volume that was lost; covered by volume_identity_test.go"},

@@ -132,6 +132,8 @@ volumes: {data: {}}`})
 	w.sh(0, "gitswarm status shop --wait") // the backup has stopped the service, and ends before it runs again
 	w.sh(0, "cd shop && gitswarm exec db rm /data/row && gitswarm down", "stores volume backups")
 	w.sh(0, "cd shop && gitswarm up && gitswarm volume restore shop/data && gitswarm exec db cat /data/row", "order")
+	w.sh(0, "gitswarm exec shop/db rm /data/row && gitswarm backup download shop/data -o - | gitswarm volume restore shop/data --file -", "gitswarm volume undo shop/data 2")
+	w.sh(0, "gitswarm exec shop/db cat /data/row", "order")
 	w.sh(0, "cd shop && gitswarm down -v", "removed the local cluster")
 }
 
