@@ -219,7 +219,14 @@ func TestHostDirectoryStaysWithARenamedService(t *testing.T) {
 	}
 
 	s.push(map[string]string{"shop/compose.yaml": web("1", ""), "data/compose.yaml": service("postgres")})
-	s.asks("data", "which has the data of shop/postgres in the host directory /srv/db")
+	s.approve(s.asks("data", "services are removed within a day"))
+	if s.healthy("data"); nodeOf("data/postgres") != home {
+		t.Errorf("in another stack, the service left its directory on %s for %s", home, nodeOf("data/postgres"))
+	}
+
+	elsewhere := strings.Replace(service("postgres"), "deploy: {", "deploy: {placement: {constraints: [node.id != "+string(home)+"]}, ", 1)
+	s.push(map[string]string{"shop/compose.yaml": elsewhere, "data/compose.yaml": web("1", "")})
+	s.asks("shop", "which has the data of data/postgres in the host directory /srv/db")
 }
 
 func TestFailedCommitIsRetriedForAVariableThatOnlyItUses(t *testing.T) {

@@ -63,7 +63,7 @@ func (r *renderer) writersAfter(ctx context.Context, p *proposal) (future guard.
 			continue
 		}
 		if candidates[c.found.Name] = c; c.proceeds() {
-			future.Add(c.healthy, c.accepted, c.stack, c.stack)
+			future.Add(c.healthy, c.stack, c.stack)
 		}
 	}
 	for _, record := range p.view.Stacks() {
@@ -85,7 +85,7 @@ func (r *renderer) writersAfter(ctx context.Context, p *proposal) (future guard.
 		case record.Problem == nil && revisions.Withdrawn(record) && len(guard.NewWriters(load(next), load(newest))) == 0:
 			next = newest // a giver resumes with the fix of its receiver
 		}
-		future.Add(load(record.Healthy.Content), load(record.Accepted.Content), load(next), load(newest))
+		future.Add(load(record.Healthy.Content), load(next), load(newest))
 		if c == nil && p.stands(record) {
 			future.Reserve(load(next), load(newest))
 		}

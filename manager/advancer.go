@@ -180,6 +180,9 @@ func (a *advancer) noteRevoked(ctx context.Context, view *store.View, stack *rec
 // unplaced tasks.
 func (a *advancer) assignResources(ctx context.Context, view *store.View, stackView reconciler.View, decision swarm.Decision) (store.Decide, error) {
 	decide := store.Decide{Decision: decision, Volumes: a.placer.AdoptSlots(view, stackView)}
+	if a.store.Speaks(swarm.ChangeLevel) {
+		decide.HostDirectories = a.placer.ClaimDirectories(view, stackView)
+	}
 	if stackView.Record.Leaves() && stackView.Handovers.Peer == "" {
 		a.placer.ReleaseSharedDomains(view, stackView, &decide)
 		keepJointRecord(view, &decide)
@@ -239,7 +242,8 @@ func (a *advancer) storePartialRollback(ctx context.Context, decide *store.Decid
 func isNoop(d store.Decide) bool {
 	keepsNetworks := len(d.Networks)+len(d.DropNetworks) == 0
 	keepsEndpoints := len(d.Endpoints)+len(d.DropEndpoints)+len(d.Givers) == 0
-	return d.Decision.Empty() && keepsNetworks && keepsEndpoints && len(d.Volumes) == 0
+	keepsData := len(d.Volumes) == 0 && d.HostDirectories.Empty()
+	return d.Decision.Empty() && keepsNetworks && keepsEndpoints && keepsData
 }
 
 // dependsOnAllNodes reports whether a change to any node can affect the stack. That is the case if

@@ -24,6 +24,9 @@ type Claim struct {
 	// the directory again.
 	Abandoned time.Time `cbor:"8,keyasint,omitzero"`
 	Released  bool      `cbor:"9,keyasint,omitempty"`
+
+	// TakenOver is set once another service has continued with the files, which may have left the node since.
+	TakenOver bool `cbor:"10,keyasint,omitempty"`
 }
 
 // Key identifies a claim. The keys of a stack's claims begin with its name and a slash.
@@ -82,10 +85,15 @@ func (l Claims) Newest() (newest Claim, found bool) {
 // Home returns the claim that says where a replica's data is. That is its own, or else that of a service
 // which wrote its data directory and no longer does, as before a rename or a move to another stack.
 func (l Claims) Home(id swarm.ServiceID, slot int, service *swarm.Service, writes func(Claim) bool) (Claim, bool) {
-	if own, found := l.Of(id, slot).To(Mounts(service)...).Newest(); found {
+	own, found := l.Of(id, slot).To(Mounts(service)...).Newest()
+	if found && !own.TakenOver {
 		return own, true
 	}
-	return l.To(service.DataDirectories()...).Where(func(c Claim) bool { return c.Slot == slot && !writes(c) }).Newest()
+	isFormer := func(c Claim) bool { return c.Slot == slot && (c.Service == id || !writes(c)) }
+	if former, inherits := l.To(service.DataDirectories()...).Where(isFormer).Newest(); inherits {
+		return former, true
+	}
+	return own, found
 }
 
 // Writes reports whether the claim's service writes its directory in a revision of its stack, which may be nil.
@@ -113,10 +121,18 @@ func (l Claims) With(u Update) Claims {
 
 // A Use is a task that has started, with one of its Mounts.
 type Use struct {
-	Task  *swarm.Task
-	Path  string
-	Empty bool // see Claim.Empty
+	Task    *swarm.Task
+	Path    string
+	Empty   bool // see Claim.Empty
+	Running bool // the task Runs, and its node is up
 }
+
+type replicaPath struct {
+	replica swarm.Replica
+	path    string
+}
+
+func (u Use) key() replicaPath { return replicaPath{u.Task.Replica(), u.Path} }
 
 func (u Use) claim() Claim {
 	t := u.Task
@@ -131,69 +147,86 @@ func Runs(t *swarm.Task) bool { return t.Status.State.Running() && t.Status.Miss
 // Observe returns what the uses of directories add to the claims. writes reports whether a claim's service
 // still has its directory. Observing the same uses again changes nothing.
 func (l Claims) Observe(uses []Use, writes func(Claim) bool) (update Update) {
+	recorded := make(map[replicaPath]Claims)
+	for _, c := range l {
+		key := replicaPath{swarm.Task{Service: c.Service, Slot: c.Slot, Node: c.Node}.Replica(), c.Path}
+		recorded[key] = append(recorded[key], c)
+	}
 	for _, use := range latest(uses) {
-		next, changed := l.after(use)
+		next, changed := l.after(use, recorded[use.key()])
 		if !changed {
 			continue
 		}
 		update.Put = append(update.Put, next)
+		if !next.Served {
+			continue
+		}
 		// A node starts a task with another DataNode only if it has the files, so the directory is shared.
-		update.Drop = append(update.Drop, l.Where(func(c Claim) bool {
-			failedOver := c.Service == next.Service && c.Slot == next.Slot && c.Node == use.Task.DataNode && c.Node != next.Node
-			takenOver := c.Service != next.Service && c.Node == next.Node && c.Since.Before(next.Since)
-			return next.Served && c.Path == next.Path && (failedOver || takenOver && !writes(c))
-		})...)
+		failedOver := func(c Claim) bool { return c.Node == use.Task.DataNode && c.Node != next.Node }
+		update.Drop = append(update.Drop, recorded[use.key()].Where(failedOver)...)
+		for _, former := range l.Where(func(c Claim) bool { return c.Directory() == next.Directory() && c.Service != next.Service }) {
+			if former.Since.Before(next.Since) && !former.TakenOver && !writes(former) {
+				former.TakenOver = true
+				update.Put = append(update.Put, former)
+			}
+		}
 	}
-	update.Put = update.Put.Where(func(c Claim) bool {
-		return !slices.ContainsFunc(update.Drop, func(d Claim) bool { return d.Key() == c.Key() })
-	})
 	return update
 }
 
 // latest returns the newest use of each directory by each replica. Those that have served come first.
 func latest(uses []Use) (found []Use) {
-	type key struct {
-		replica swarm.Replica
-		path    string
-	}
 	unserved := func(u Use) int {
 		if u.Task.Status.Healthy.IsZero() && u.Task.Run == nil {
 			return 1
 		}
 		return 0
 	}
-	seen := make(map[key]bool)
+	seen := make(map[replicaPath]bool)
 	for _, use := range slices.SortedStableFunc(slices.Values(uses), func(a, b Use) int {
 		return cmp.Or(unserved(a)-unserved(b), b.Task.Created.Compare(a.Task.Created))
 	}) {
-		if k := (key{use.Task.Replica(), use.Path}); !seen[k] {
-			seen[k], found = true, append(found, use)
+		if !seen[use.key()] {
+			seen[use.key()], found = true, append(found, use)
 		}
 	}
 	return found
 }
 
-// after returns the claim that a use makes or renews, and whether that differs from the recorded one.
-func (l Claims) after(use Use) (next Claim, changed bool) {
+// after returns the claim that a use makes or renews, and whether that differs from the recorded one. own
+// has the replica's claims to the path. A task that has ended revives no claim that was abandoned.
+func (l Claims) after(use Use, own Claims) (next Claim, changed bool) {
 	next = use.claim()
-	replica := l.Of(next.Service, next.Slot).Where(func(c Claim) bool { return c.Path == next.Path })
-	at := slices.IndexFunc(replica, func(c Claim) bool { return c.Node == next.Node })
+	at := slices.IndexFunc(own, func(c Claim) bool { return c.Node == next.Node })
 	if at < 0 {
-		succeeded := func(c Claim) bool { return c.Directory() == next.Directory() && c.Served && c.Since.After(next.Since) }
-		for _, c := range l.Where(func(c Claim) bool { return c.Directory() == next.Directory() && c.Abandoned.After(next.Abandoned) }) {
-			next.Abandoned = c.Abandoned
+		for _, c := range l.Where(func(c Claim) bool { return c.Directory() == next.Directory() }) {
+			if c.Abandoned.After(next.Abandoned) {
+				next.Abandoned = c.Abandoned
+			}
 		}
-		return next, Runs(use.Task) || !slices.ContainsFunc(l, succeeded) && next.Since.After(next.Abandoned)
+		return next, use.Running || next.Since.After(next.Abandoned)
 	}
-	old := replica[at]
+	old := own[at]
 	if old.Released {
 		next.Abandoned, next.Served = old.Abandoned, old.Served || next.Served
-		return next, Runs(use.Task) || next.Since.After(old.Abandoned)
+		return next, use.Running || next.Since.After(old.Abandoned)
 	}
-	returned := next.Slot != 0 && slices.ContainsFunc(replica, func(c Claim) bool { return c.Since.After(old.Since) && c.Since.Before(next.Since) })
 	renewed := old
-	if renewed.Served, renewed.Empty = old.Served || next.Served, old.Empty && next.Empty; returned {
-		renewed.Since = next.Since
+	renewed.Served, renewed.Empty = old.Served || next.Served, old.Empty && next.Empty
+	ranElsewhere := func(c Claim) bool { return c.Since.After(old.Since) && c.Since.Before(next.Since) }
+	returned := old.TakenOver && next.Since.After(old.Since) && use.Running || slices.ContainsFunc(own, ranElsewhere)
+	if next.Served && returned {
+		renewed.Since, renewed.TakenOver = next.Since, false
 	}
 	return renewed, renewed != old
+}
+
+// maxUnused bounds the claims of a stack whose services get a new directory with each release.
+const maxUnused = 64
+
+// Obsolete returns those of a stack's unused claims that are not worth keeping.
+func (l Claims) Obsolete() Claims {
+	kept := l.Where(Claim.HasData)
+	slices.SortStableFunc(kept, func(a, b Claim) int { return b.Since.Compare(a.Since) })
+	return append(l.Where(func(c Claim) bool { return !c.HasData() }), kept[min(len(kept), maxUnused):]...)
 }

@@ -3,23 +3,27 @@ package placement
 import (
 	"cmp"
 	"slices"
+	"sync"
 
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/manager/scheduler"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/reconciler"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// preferBindMountNode makes a replica with writable bind mounts prefer the node where it last ran.
+// preferBindMountNode makes a replica with writable bind mounts prefer the node that has their files.
 // Unlike a volume, a bind mount does not pin the replica, because the directory may be a network
 // share that all nodes mount. Another node checks that before it starts the task, see dataNode.
-func preferBindMountNode(w *scheduler.Wanted, stackView reconciler.View, service swarm.Service) {
+func preferBindMountNode(w *scheduler.Wanted, view *store.View, stackView reconciler.View, service swarm.Service, task swarm.Task) {
 	if !service.WritesFolders() && len(service.DataDirectories()) == 0 {
 		return
 	}
 	tasks := stackView.Tasks
 	same := func(t *swarm.Task) bool { return t.Service == w.Service && t.Slot == w.Slot }
-	w.Home = homeNode(stackView, service, w.Slot)
+	if w.Home = task.DataNode; w.Home == "" {
+		w.Home, _ = storedDirectories(view, stackView, service).home(service, w.Slot)
+	}
 	for i := range tasks {
 		if t := &tasks[i]; same(t) && t.Node == w.Home && holds(t) {
 			w.Earlier = append(w.Earlier, t.ID)
@@ -34,7 +38,7 @@ func pinToWorkTree(w *scheduler.Wanted, view *store.View, stackView reconciler.V
 		return
 	}
 	oldest := slices.MinFunc(view.Nodes(), func(a, b swarm.Node) int { return a.Joined.Compare(b.Joined) })
-	host, _ := view.Node(cmp.Or(homeNode(stackView, service, w.Slot), oldest.ID))
+	host, _ := view.Node(cmp.Or(replicaNode(stackView, service, w.Slot), oldest.ID))
 	if host.ID == "" {
 		w.Blocked = cmp.Or(w.Blocked, "it mounts the working tree of a node that was removed; deploy the stack from git")
 		return
@@ -45,67 +49,67 @@ func pinToWorkTree(w *scheduler.Wanted, view *store.View, stackView reconciler.V
 	}
 }
 
-// homeNode returns the node where a replica last ran with its host directories. A revision without them, as
-// before a rollback, may have run elsewhere. A replica that has never run takes the node of the service that
-// wrote its data directory, which it may be the new name of.
-func homeNode(stackView reconciler.View, service swarm.Service, slot int) swarm.NodeID {
-	isReplica := func(t *swarm.Task) bool { return t.Service.Name() == service.Name && t.Slot == slot }
-	folders, directories := service.WrittenFolders(), service.DataDirectories()
-	mayHaveWritten := func(t *swarm.Task) bool {
-		former, known := ServiceOf(stackView, *t)
-		return !known || slices.ContainsFunc(former.WrittenFolders(), func(path string) bool { return slices.Contains(folders, path) })
+// home returns the node that has a replica's host directories, and whether a user has given up their
+// files. A replica without a claim stays where it last ran: a directory that is new to it is prepared there.
+func (d directories) home(service swarm.Service, slot int) (node swarm.NodeID, abandoned bool) {
+	stack := d.stack.Record.Name
+	isForeign := func(c hostdir.Claim) bool { return c.Service.Stack() != stack && d.writes(c) } // a stack shares its directories
+	claim, found := d.claims.Home(swarm.NewServiceID(stack, service.Name), slot, &service, isForeign)
+	if !found {
+		return replicaNode(d.stack, service, slot), false
 	}
-	own := lastRunNode(stackView.Tasks, isReplica)
-	served := func(t swarm.Task) bool { return isReplica(&t) && t.Spec == service.Spec && !t.Status.Healthy.IsZero() }
-	if len(folders) > 0 && slices.ContainsFunc(stackView.Tasks, served) {
-		own = lastRunNode(stackView.Tasks, func(t *swarm.Task) bool { return isReplica(t) && mayHaveWritten(t) })
-	}
-	if own != "" || len(directories) == 0 {
-		return own
-	}
-	return lastRunNode(stackView.Tasks, func(t *swarm.Task) bool {
-		former, _ := ServiceOf(stackView, *t)
-		return slices.ContainsFunc(former.DataDirectories(), func(m swarm.Mount) bool {
-			return slices.ContainsFunc(directories, func(own swarm.Mount) bool { return own.Source == m.Source })
-		})
-	})
+	wanted := func(c hostdir.Claim) bool { return c.Node == claim.Node && !c.Released }
+	return claim.Node, !slices.ContainsFunc(d.claims.To(hostdir.Mounts(&service)...), wanted)
 }
 
 // dataNode returns the value of Task.DataNode for a new task. It is empty if the replica is meant to
-// leave its node: that was drained or removed, or the service's constraints now exclude it.
-func dataNode(view *store.View, stackView reconciler.View, task swarm.Task) swarm.NodeID {
-	service, _ := ServiceOf(stackView, task)
-	if len(service.DataDirectories()) == 0 {
-		return ""
-	}
-	home, known := view.Node(homeNode(stackView, service, task.Slot))
-	if !known || home.Availability == swarm.NodeDrained || !service.Fits(&home) {
+// leave its data: that was abandoned, its node was drained or removed, or the constraints now exclude it.
+func (d directories) dataNode(view *store.View, service swarm.Service, slot int) swarm.NodeID {
+	id, abandoned := d.home(service, slot)
+	home, known := view.Node(id)
+	if !known || abandoned || home.Availability == swarm.NodeDrained || !service.Fits(&home) {
 		return ""
 	}
 	return home.ID
 }
 
-// bindMountNode returns the node that has a service's bind mount data. That is the node where a
-// replica last ran. For a service without replicas, such as a cron job, it is the node of the last
-// run.
-func bindMountNode(tasks []swarm.Task, service swarm.ServiceID) swarm.NodeID {
-	replicas, runs := swarm.SplitRuns(tasks)
-	same := func(t *swarm.Task) bool { return t.Service == service && !t.ForRestore() }
-	return cmp.Or(lastRunNode(replicas, same), lastRunNode(runs, same))
+// setDataNodes fills in the DataNode of new tasks. It counts the claims that the same decision records.
+func (p *Placer) setDataNodes(view *store.View, stackView reconciler.View, created []swarm.Task) {
+	current := sync.OnceValue(func() directories {
+		d := p.directories(view, stackView)
+		d.claims = d.claims.With(d.claims.Observe(usesOf(view, stackView), d.writes))
+		return d
+	})
+	for i, task := range created {
+		if service, _ := ServiceOf(stackView, task); len(service.DataDirectories()) > 0 {
+			created[i].DataNode = current().dataNode(view, service, task.Slot)
+		}
+	}
 }
 
-// lastRunNode returns the node of the newest matching task that became healthy. If none became
-// healthy, it uses the newest that started. If none started, the history may be filled with tasks that
-// other nodes refused, and these remember the node. Otherwise it returns "".
+// runNode returns the node on which a cron job or one-off command finds its service's bind mounts. That is
+// the node of a replica, or else of an earlier run.
+func runNode(claims hostdir.Claims, tasks []swarm.Task, id swarm.ServiceID, service swarm.Service) swarm.NodeID {
+	claims = claims.To(hostdir.Mounts(&service)...)
+	ofReplica, _ := claims.Of(id, 1).Newest()
+	ofRun, _ := claims.Of(id, 0).Newest()
+	replicas, runs := swarm.SplitRuns(tasks)
+	same := func(t *swarm.Task) bool { return t.Service == id && !t.ForRestore() }
+	return cmp.Or(ofReplica.Node, lastRunNode(replicas, same), lastRunNode(runs, same), ofRun.Node)
+}
+
+func replicaNode(stackView reconciler.View, service swarm.Service, slot int) swarm.NodeID {
+	return lastRunNode(stackView.Tasks, func(t *swarm.Task) bool { return t.Service.Name() == service.Name && t.Slot == slot })
+}
+
+// lastRunNode returns the node of the newest matching task that became healthy, or else of the newest
+// that started, or "".
 func lastRunNode(tasks []swarm.Task, match func(*swarm.Task) bool) swarm.NodeID {
-	var started, healthy, refused swarm.Task
+	var started, healthy swarm.Task
 	for i := range tasks {
 		t := &tasks[i]
 		if !match(t) {
 			continue
-		}
-		if t.DataNode != "" && !t.Created.Before(refused.Created) {
-			refused = *t
 		}
 		if !t.Status.Healthy.IsZero() && !t.Created.Before(healthy.Created) {
 			healthy = *t
@@ -114,5 +118,5 @@ func lastRunNode(tasks []swarm.Task, match func(*swarm.Task) bool) swarm.NodeID 
 			started = *t
 		}
 	}
-	return cmp.Or(healthy.Node, started.Node, refused.DataNode)
+	return cmp.Or(healthy.Node, started.Node)
 }

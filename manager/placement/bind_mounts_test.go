@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/manager/scheduler"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/reconciler"
@@ -103,7 +104,7 @@ func TestRunUsesNodeWithServiceBindMounts(t *testing.T) {
 		{"node of the last run without replicas", []swarm.Task{other, run}, "n2"},
 		{"any node for the first run", []swarm.Task{other}, ""},
 	} {
-		if got := bindMountNode(c.tasks, "shop/db"); got != c.want {
+		if got := runNode(nil, c.tasks, "shop/db", swarm.Service{}); got != c.want {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
 		}
 	}
@@ -132,7 +133,16 @@ func TestARollbackReturnsToTheNodeOfItsHostDirectory(t *testing.T) {
 			Accepted: &swarm.Stack{Services: []swarm.Service{test.failed}},
 			Tasks:    []swarm.Task{served("old", "n1", 1), served("new", "n2", 2)},
 		}
-		if got := homeNode(view, healthy, 1); got != test.want {
+		view.Record.Name = "shop"
+		var uses []hostdir.Use
+		for i, service := range []swarm.Service{healthy, test.failed} {
+			for _, mount := range hostdir.Mounts(&service) {
+				uses = append(uses, hostdir.Use{Task: &view.Tasks[i], Path: hostdir.Path(mount)})
+			}
+		}
+		d := directories{stack: view, writes: func(hostdir.Claim) bool { return true }}
+		d.claims = d.claims.Observe(uses, d.writes).Put
+		if got, _ := d.home(healthy, 1); got != test.want {
 			t.Errorf("%s: the replica returns to %s, want %s", name, got, test.want)
 		}
 	}

@@ -157,7 +157,9 @@ func LeftBehind(view *store.View, node swarm.NodeID, stops []string, read func(s
 		if !anonymous && (!task.Status.State.Live() || task.Desired > swarm.DesiredRun) {
 			// A stopped replica starts again with the newest definition, and has data only where it last ran.
 			service, found = stackView.Accepted.Service(task.Service.Name())
-			found = found && len(service.DataDirectories()) > 0 && homeNode(stackView, service, task.Slot) == node && fitsElsewhere()
+			home, abandoned := storedDirectories(view, stackView, service).home(service, task.Slot)
+			hasData := len(service.DataDirectories()) > 0 && home == node && !abandoned
+			found = found && hasData && fitsElsewhere()
 		}
 		dirs := service.WrittenFolders()
 		if anonymous {

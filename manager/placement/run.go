@@ -69,7 +69,8 @@ func withRunData(wanted *scheduler.Wanted, view *store.View, stackView reconcile
 	}
 	withVolumeGroup(wanted, view, stackView, service)
 	if service.WritesFolders() {
-		wanted.Home = bindMountNode(view.Tasks(wanted.Service.Stack()), wanted.Service)
+		stack := wanted.Service.Stack()
+		wanted.Home = runNode(view.HostDirectoriesOf(stack), view.Tasks(stack), wanted.Service, service)
 	}
 }
 

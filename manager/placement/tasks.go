@@ -36,9 +36,7 @@ func number(b bool) int {
 // unscheduled.
 func (p *Placer) placeTasks(view *store.View, stackView reconciler.View, decide *store.Decide) {
 	created, steps := swarm.SplitRuns(decide.Decision.Create)
-	for i := range created {
-		created[i].DataNode = dataNode(view, stackView, created[i])
-	}
+	p.setDataNodes(view, stackView, created)
 	pending := slices.Clone(created)
 	for _, task := range stackView.Tasks {
 		cancels := func(d swarm.Desire) bool { return d.Task == task.ID && d.Desired >= swarm.DesiredStop }

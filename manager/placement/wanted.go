@@ -62,7 +62,7 @@ func wantedBy(view *store.View, stackView reconciler.View, service swarm.Service
 	colocateWithOwner(&w, stackView, service, task)
 	if !service.Mode.PerNode() {
 		w.Volumes = append(w.Volumes, inheritedVolumes(view, stackView, service, task)...)
-		preferBindMountNode(&w, stackView, service)
+		preferBindMountNode(&w, view, stackView, service, task)
 		pinToWorkTree(&w, view, stackView, service)
 		preferAnonymousVolumeNode(&w, stackView, service, task)
 		awaitAnonymousVolumeNode(&w, stackView, service, task)

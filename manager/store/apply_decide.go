@@ -35,7 +35,7 @@ func (ch *change) decide(d Decide) error {
 	if err := ch.allocate(d); err != nil {
 		return fmt.Errorf("apply decision for stack %q: %w", name, err)
 	}
-	ch.updateClaims(name, d.HostDirectories)
+	ch.updateClaims(d.HostDirectories)
 	if d.Evict != 0 {
 		record.History = slices.DeleteFunc(slices.Clone(record.History), func(e swarm.Ended) bool { return e.ID == d.Evict })
 	}

@@ -22,7 +22,7 @@ func (v *View) HostDirectoriesOf(stack swarm.StackName) hostdir.Claims {
 
 // updateClaims applies a decision's update. Since it was taken, a node may have been removed or a
 // directory abandoned.
-func (ch *change) updateClaims(stack swarm.StackName, update hostdir.Update) {
+func (ch *change) updateClaims(update hostdir.Update) {
 	for _, claim := range update.Drop {
 		if old, found := get[hostdir.Claim](ch.txn, tableHostDirectories, claim.Key()); found {
 			remove(ch.txn, tableHostDirectories, old)
@@ -31,7 +31,7 @@ func (ch *change) updateClaims(stack swarm.StackName, update hostdir.Update) {
 	for _, claim := range update.Put {
 		old, _ := get[hostdir.Claim](ch.txn, tableHostDirectories, claim.Key())
 		_, isMember := get[swarm.Node](ch.txn, tableNodes, string(claim.Node))
-		if isMember && claim.Service.Stack() == stack && !old.Abandoned.After(claim.Abandoned) {
+		if isMember && !old.Abandoned.After(claim.Abandoned) {
 			put(ch.txn, tableHostDirectories, claim)
 			ch.marks.node(claim.Node)
 		}
@@ -50,6 +50,7 @@ func (ch *change) abandonDirectory(dir hostdir.Directory) error {
 		put(ch.txn, tableHostDirectories, claim)
 		stacks = append(stacks, claim.Service.Stack())
 	}
+	ch.excuseRefusals(dir.Node)
 	node, _ := get[swarm.Node](ch.txn, tableNodes, string(dir.Node))
 	for _, stack := range slices.Compact(stacks) {
 		ch.marks.stack(stack)
@@ -58,6 +59,17 @@ func (ch *change) abandonDirectory(dir hostdir.Directory) error {
 	}
 	ch.marks.node(dir.Node)
 	return nil
+}
+
+// excuseRefusals ends the backoff of the replicas that other nodes have refused, because their data is on a node.
+func (ch *change) excuseRefusals(home swarm.NodeID) {
+	for _, t := range values(ch.tasks.all) {
+		if t.DataNode == home && t.Node != home && t.Status.State == swarm.TaskRejected && t.Excused == "" {
+			t.Excused = "host directory abandoned"
+			ch.tasks.put(t)
+			ch.marks.stack(t.Service.Stack())
+		}
+	}
 }
 
 func (ch *change) dropClaimsOn(node swarm.NodeID) {

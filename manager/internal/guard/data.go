@@ -15,8 +15,8 @@ const revert = "revert the change to keep using the data"
 
 // CheckData returns the ways in which a change would separate services from their data.
 func (k Cluster) CheckData(c Change) []Question {
-	return slices.Concat(k.hiddenData(c), k.strandedDirectories(c), k.displacedData(c), k.emptyNamesakes(c),
-		k.droppedTakeovers(c), k.forgottenDirectories(c), k.undeclaredRenames(c), k.detachedNamesakes(c),
+	return slices.Concat(k.hiddenData(c), k.unreachableDirectories(c), k.displacedData(c), k.emptyNamesakes(c),
+		k.droppedTakeovers(c), k.undeclaredRenames(c), k.detachedNamesakes(c),
 		k.refusedNamesakes(c))
 }
 
@@ -77,19 +77,6 @@ func (k Cluster) namesAfter(c Change) ownership.Names {
 	return names
 }
 
-// directoriesInUse reports whether a service with a host directory has been healthy. A database keeps serving
-// when another service makes its stack's first deployment fail.
-func (k Cluster) directoriesInUse(c Change) bool {
-	tasks := k.Tasks(c.Stack)
-	if len(tasks) == 0 && c.Former != "" {
-		tasks = k.Tasks(c.Former)
-	}
-	return slices.ContainsFunc(tasks, func(t swarm.Task) bool {
-		service, found := c.Running.Service(t.Service.Name())
-		return found && !t.Status.Healthy.IsZero() && len(service.DataDirectories()) > 0
-	})
-}
-
 // continues reports whether removing a service leaves no service looking for the data of one of its
 // mounts. That is so if an arriving writer of another stack takes it over. It is also so in a rollback
 // that adds no service in its place: the newest commit still has the service.
@@ -104,40 +91,6 @@ func (k Cluster) continues(c Change, mount swarm.Mount) bool {
 			return samePath(m) && m.WrittenData(w.Stack) == mount.WrittenData(c.Stack) && m.Subpath == mount.Subpath
 		})
 	})
-}
-
-// strandedDirectories finds the services that take over a host directory from another stack, and may not
-// start on its node. Within a stack, the scheduler follows the former service.
-func (k Cluster) strandedDirectories(c Change) (found []Question) {
-	for _, w := range NewWriters(c.Healthy, c.Next) {
-		for _, mount := range w.Service.DataDirectories() {
-			same := func(m swarm.Mount) bool { return m.Source == mount.Source }
-			for _, former := range slices.Concat(k.Future().leaving, k.Future().unproven) {
-				if !w.follows(former) || !slices.ContainsFunc(former.Service.DataDirectories(), same) {
-					continue
-				}
-				home := k.home(former)
-				if home == "" || !slices.ContainsFunc(k.fitting(w), func(id swarm.NodeID) bool { return id != home }) {
-					continue
-				}
-				node := cmp.Or(k.node(home).Description.Hostname, string(home))
-				found = append(found, Question{c.risk(swarm.RiskOtherNode, w.Service.Name, mount.Source,
-					"%s may start on another node than %s, which has the data of %s in the host directory %s",
-					w.Service.Name, node, former.ID(), mount.Source), "add the constraint node.hostname == " + node})
-			}
-		}
-	}
-	return found
-}
-
-// home returns a node on which a writer has been healthy, or "".
-func (k Cluster) home(w Writer) swarm.NodeID {
-	for _, task := range k.Tasks(w.Stack) {
-		if task.Service == w.ID() && !task.Status.Healthy.IsZero() {
-			return task.Node
-		}
-	}
-	return ""
 }
 
 // displacedData finds the removed services whose successor is unclear: a service with another name takes
@@ -194,26 +147,6 @@ func (k Cluster) droppedTakeovers(c Change) (found []Question) {
 			found = append(found, Question{c.risk(swarm.RiskDroppedTakeover, "", string(id),
 				"no service would use the data in %s, which an earlier commit of this stack was approved to take over",
 				k.shown(id)), "put x-gitswarm.was back to keep using the data"})
-		}
-	}
-	return found
-}
-
-// forgottenDirectories finds the databases that a rollback or retry brings back, and that may not find
-// their host directory. Only their tasks record its node, and those were deleted with the service.
-func (k Cluster) forgottenDirectories(c Change) (found []Question) {
-	if !c.Switch {
-		return nil
-	}
-	for _, w := range NewWriters(c.Before, c.Next) {
-		dirs := w.Service.DataDirectories()
-		if len(dirs) == 0 || len(w.Service.DataPaths()) == 0 || Writes(c.Before, dirs[0].WrittenData(w.Stack)) {
-			continue
-		}
-		known := slices.ContainsFunc(k.Tasks(w.Stack), func(t swarm.Task) bool { return t.Service == w.ID() && t.Node != "" })
-		if !known && len(k.fitting(w)) > 1 {
-			found = append(found, Question{Risk: c.risk(swarm.RiskOtherNode, w.Service.Name, dirs[0].Source,
-				"%s may start on a node that does not have its data in the host directory %s", w.Service.Name, dirs[0].Source)})
 		}
 	}
 	return found

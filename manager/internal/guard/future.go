@@ -12,14 +12,18 @@ type Future struct {
 	all      []Writer
 	arriving []Writer // with only the mounts that their stack's healthy revision does not write
 	leaving  []Writer // of healthy revisions, with only the mounts whose data the stack stops writing
-	unproven []Writer // like leaving, for the accepted revisions of stacks that have never been healthy
+
+	newest map[swarm.StackName]*swarm.Stack
 }
 
 // Add adds a stack that will run next. Its newest definition may be held; it is nil if that is removed
 // or cannot be loaded.
-func (f *Future) Add(healthy, accepted, next, newest *swarm.Stack) {
-	if healthy == nil && accepted != newest {
-		f.unproven = append(f.unproven, AbandonedWriters(accepted, newest)...)
+func (f *Future) Add(healthy, next, newest *swarm.Stack) {
+	if f.newest == nil {
+		f.newest = make(map[swarm.StackName]*swarm.Stack)
+	}
+	if newest != nil {
+		f.newest[newest.Name] = newest
 	}
 	f.stacks = append(f.stacks, next, newest)
 	f.all = append(f.all, WritersOf(next)...)

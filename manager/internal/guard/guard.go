@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -13,7 +14,7 @@ import (
 // State is an immutable snapshot of the cluster.
 type State interface {
 	Nodes() []swarm.Node
-	Tasks(swarm.StackName) []swarm.Task
+	HostDirectories() hostdir.Claims
 	Volumes() []swarm.KeptVolume
 	VolumeNames() []swarm.VolumeName
 }

@@ -4,24 +4,23 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// twoNodes is a cluster in which shop/db runs on the first of two nodes, with the volume shop/pg.
+// twoNodes is a cluster in which shop/db runs on the first of two nodes, with the volume shop/pg or
+// the host directory /srv/a.
 type twoNodes struct{}
 
 func (twoNodes) Nodes() []swarm.Node             { return []swarm.Node{{ID: "n1"}, {ID: "n2"}} }
 func (twoNodes) Volumes() []swarm.KeptVolume     { return []swarm.KeptVolume{{ID: "shop/pg", Node: "n1"}} }
 func (twoNodes) VolumeNames() []swarm.VolumeName { return nil }
-func (twoNodes) Tasks(swarm.StackName) []swarm.Task {
-	task := swarm.Task{Service: "shop/db", Node: "n1"}
-	task.Status.Healthy = time.Unix(1, 0)
-	return []swarm.Task{task}
+func (twoNodes) HostDirectories() hostdir.Claims {
+	return hostdir.Claims{{Node: "n1", Path: "/srv/a", Service: "shop/db", Slot: 1, Served: true}}
 }
 
-// stack parses "SERVICE:SOURCE". A service named app does not declare its data. "-" is an empty stack, and "" none.
+// stack parses "SERVICE:SOURCE[@NODE]". A service named app does not declare its data. "-" is an empty stack, and "" none.
 func stack(name swarm.StackName, text string) *swarm.Stack {
 	if text == "" {
 		return nil
@@ -31,12 +30,16 @@ func stack(name swarm.StackName, text string) *swarm.Stack {
 	if !found {
 		return s
 	}
+	source, node, pinned := strings.Cut(source, "@")
 	mount := swarm.Mount{Kind: swarm.MountBind, Source: source, Target: "/data"}
 	if source[0] != '/' {
 		mount.Kind, s.Volumes = swarm.MountVolume, []swarm.Volume{{Name: source, External: strings.Contains(source, "/")}}
 	}
 	task := swarm.TaskSpec{Image: "postgres", Mounts: []swarm.Mount{mount}}
 	s.Services = []swarm.Service{{Name: service, Mode: swarm.Replicated, Replicas: 1, Task: task}}
+	if pinned {
+		s.Services[0].Constraints = []string{"node.id==" + node}
+	}
 	if service != "app" {
 		s.Services[0].Image.Volumes = []string{"/data"}
 	}
@@ -63,10 +66,12 @@ func TestStatesOfTheGuard(t *testing.T) {
 		{"volume handed over", "db:pg>-", "->db:shop/pg", Change{}, ""},
 		{"unclear successor", "db:pg>sql:new", "->other:shop/pg", Change{}, "shop displaced-data shop/pg"},
 		{"moved without its volume", "db:pg>sql:pg", "->db:new", Change{}, "shop displaced-data shop/pg"},
-		{"host directory handed over", "db:/srv/a>-", "->db:/srv/a", Change{}, "blog other-node /srv/a"},
-		{"new host directory", "", "->db:/srv/a", Change{}, ""},
-		{"host directory returns", "", "->db:/srv/a", rollback, "blog other-node /srv/a"},
-		{"host directory returns to its task", "->db:/srv/a", "", rollback, ""},
+		{"host directory handed over", "db:/srv/a>-", "->db:/srv/a", Change{}, ""},
+		{"host directory handed over to another node", "db:/srv/a>-", "->db:/srv/a@n2", Change{}, "blog other-node /srv/a"},
+		{"new host directory", "", "->db:/srv/b@n2", Change{}, ""},
+		{"host directory returns", "->db:/srv/a", "", rollback, ""},
+		{"host directory returns on another node", "->db:/srv/a@n2", "", Change{}, "shop other-node /srv/a"},
+		{"same path on another node", "db:/srv/a>db:/srv/a", "->db:/srv/a@n2", Change{}, ""},
 		{"second database", "db:pg>db:pg", "->db:shop/pg", Change{}, "blog refused"},
 		{"second database on a host directory", "db:/srv/a>db:/srv/a", "->db:/srv/a", Change{}, "blog refused"},
 		{"commit shares a volume", "app:pg>app:pg", "->app:shop/pg", Change{}, ""},
@@ -86,7 +91,7 @@ func TestStatesOfTheGuard(t *testing.T) {
 			c := test.how
 			c.Stack, c.Before, c.Next, c.New = name, stack(name, before), stack(name, after), before == ""
 			c.Healthy, c.Running = c.Before, c.Before
-			if future.Add(c.Before, c.Before, c.Next, c.Next); c.Next != nil {
+			if future.Add(c.Before, c.Next, c.Next); c.Next != nil {
 				changes, cluster.Changed = append(changes, c), append(cluster.Changed, name)
 			} else if c.Before != nil {
 				cluster.Removed = append(cluster.Removed, name)
@@ -123,15 +128,5 @@ func TestAFailedFirstDeploymentGuardsTheHostDirectoryOfAHealthyService(t *testin
 		if got := cluster.CheckData(change); len(got) != want {
 			t.Errorf("%s: got %v, want %d questions", service, got, want)
 		}
-	}
-}
-
-func TestAHostDirectoryThatLeavesAFailedFirstDeploymentKeepsItsNode(t *testing.T) {
-	var future Future
-	future.Add(nil, stack("shop", "db:/srv/a"), nil, nil)
-	cluster := Cluster{State: twoNodes{}, Future: func() Future { return future }}
-	got := cluster.CheckData(Change{Stack: "blog", Next: stack("blog", "db:/srv/a")})
-	if len(got) != 1 || got[0].Code != swarm.RiskOtherNode {
-		t.Errorf("got %v, want a question about the node", got)
 	}
 }

@@ -36,7 +36,7 @@ func (k Cluster) checkPair(c Change, w, other Writer) (risks []swarm.Risk, _ *Re
 		same, data := derived || w.SameApplication(other.Writer), "volume "+k.shown(swarm.NewVolumeID(w.Stack, mount.Source))
 		remedy := "remove one of them, mount the volume read-only, or set x-gitswarm.overlap if both can write it safely"
 		if mount.Kind != swarm.MountVolume { // if both are yet to be placed, the node that gets both checks this itself
-			same, data = w.SameApplication(other.Writer) && k.mayMeet(w, other), "the host directory "+mount.Source
+			same, data = w.SameApplication(other.Writer) && k.reachesDirectory(w, other, mount), "the host directory "+mount.Source
 			remedy += "; if each has its own directory, constrain them to different nodes"
 		}
 		if c.Rollback { // an earlier revision cannot be edited
@@ -53,14 +53,6 @@ func (k Cluster) checkPair(c Change, w, other Writer) (risks []swarm.Risk, _ *Re
 		}
 	}
 	return risks, nil
-}
-
-// mayMeet reports whether a writer may be placed where another one runs, or both have only one node between them.
-func (k Cluster) mayMeet(w, other Writer) bool {
-	return len(k.fitting(w, other)) == 1 || slices.ContainsFunc(k.Tasks(other.Stack), func(t swarm.Task) bool {
-		runs := t.Service == other.ID() && t.Node != "" && t.Status.State.Live()
-		return runs && w.Service.Fits(new(k.node(t.Node)))
-	})
 }
 
 // follows reports whether a writer shares data with a writer of another stack.
