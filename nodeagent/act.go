@@ -225,6 +225,9 @@ func (w *worker) place(state network.EndpointState) {
 }
 
 func (w *worker) create(ctx context.Context) error {
+	if err := w.awaitHostDirectories(ctx); err != nil {
+		return err
+	}
 	release, err := w.agent.creates.take(ctx, "")
 	if err != nil {
 		return err
@@ -265,6 +268,7 @@ func (w *worker) create(ctx context.Context) error {
 	defer cancel()
 	if again { // a container that ended with its machine is not started once more
 		w.agent.saveAnonymousVolumes(ctx, c)
+		w.setAsideWritten()
 		if err := w.agent.config.Runtime.Remove(ctx, w.id); err != nil {
 			return err
 		}
@@ -306,6 +310,7 @@ func (w *worker) start(ctx context.Context) error {
 		return err
 	}
 	w.noteFirstStart(first, pid, false)
+	w.observeHostDirectories(ctx)
 	opening := w.portCheck()
 	if len(opening.ports) > 0 {
 		defer w.probes.Go(func() { w.awaitListening(opening) })

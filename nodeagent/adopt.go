@@ -115,7 +115,7 @@ func (w *worker) restore(k kept) {
 	w.task, w.networks = k.Task, k.Networks
 	w.seen.Last, w.kept = k.Status, k.Status
 	w.seen.Reload = reloadNumber(k.Task)
-	w.seen.Recovering = k.Status.Unready
+	w.seen.Recovering, w.seen.EmptyMounts = k.Status.Unready, k.Status.EmptyMounts
 	w.seen.Health.Passed = k.Status.State == swarm.TaskHealthy && !k.Status.Unready && k.Status.Reloads == w.seen.Reload
 	w.agent.outbox.report(w.id, k.Status)
 	w.learn(w.agent.keep)

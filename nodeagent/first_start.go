@@ -78,6 +78,7 @@ func (w *worker) noteFirstStart(start *firststart.Start, pid int, adopted bool) 
 	w.logUnmarkError(start.Started(pid, checked))
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.database = start.Database()
 	w.seen.FirstStart, w.seen.Initializing, w.seen.Incomplete = start.Pending(), start.Initializing(0), start.Incomplete()
 }
 

@@ -27,6 +27,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/usage"
 	"github.com/gitswarm/gitswarm/internal/wire"
+	"github.com/gitswarm/gitswarm/nodeagent/internal/hostwatch"
 	"github.com/gitswarm/gitswarm/nodeagent/internal/routehealth"
 	"github.com/gitswarm/gitswarm/nodeagent/network"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -94,8 +95,9 @@ type Agent struct {
 	pulls     slots
 	flight    singleflight.Group // blobs on their way, by digest
 	unsaved   unsavedBlobs
-	tidy      chan struct{}      // volumes or kept blobs may have to go
-	renew     chan struct{}      // a manager asks for a new certificate
+	tidy      chan struct{} // volumes or kept blobs may have to go
+	renew     chan struct{} // a manager asks for a new certificate
+	hostDirs  *hostwatch.Record
 	rekey     chan struct{}      // managers have yet to hear of the node's new keys, or of who has its ports
 	keys      []swarm.NodeKey    // of the last Set
 	conflicts []network.Conflict // of the last Set
@@ -145,6 +147,7 @@ func New(config Config) *Agent {
 		conns:    extend[connectionCounter](config.Network, minimal{}),
 		log:      cmp.Or(config.Log, slog.New(slog.DiscardHandler)),
 		keep:     &keeper{dir: config.Dir},
+		hostDirs: hostwatch.New(filepath.Join(config.Dir, "host_directories.json")),
 		outbox:   newOutbox(),
 		link:     newLink(),
 		passes:   newPasses(),

@@ -25,6 +25,8 @@ type worker struct {
 	probes sync.WaitGroup
 	life   context.Context // of run
 
+	observing sync.Mutex // orders the looks at its host directories
+
 	mu       sync.Mutex
 	known    bool                    // an assignment has spoken of the task: by name, or by silence
 	want     *swarm.AssignedTask     // nil: the assignment does not name it
@@ -49,6 +51,8 @@ type worker struct {
 	first    *firststart.Start  // of an adopted container, until run watches it
 	specAt   uint64             // the number of the task's last reload when spec was read
 	starting bool               // its container may begin to write at any moment
+	database bool               // its image has the entrypoint of a database
+	watching bool               // its host directories are being observed
 	lease    time.Duration      // when its lease expires, by the runtime's lease clock
 	listed   bool               // as a backend, in the assignment of the last network pass
 	applied  networkInputs      // as the last network pass saw them
@@ -77,7 +81,7 @@ func (w *worker) run(ctx context.Context) {
 			w.persist(status)
 			time.AfterFunc(preparingDelay, w.reportSlowStart)
 		} else if say {
-			w.report(w.withOutput(ctx, status))
+			w.report(w.withOutput(ctx, w.withFinalFiles(ctx, status)))
 		}
 		if verb == converge.Forget && w.agent.forget(w) {
 			return
@@ -92,6 +96,7 @@ func (w *worker) run(ctx context.Context) {
 			w.postStart(ctx)
 		}
 		w.keepProbing(ctx)
+		w.keepWatchingDirectories(ctx)
 
 		if verb != converge.Rest {
 			if ctx.Err() != nil {

@@ -181,6 +181,8 @@ func sanitized(s swarm.TaskStatus) swarm.TaskStatus {
 		Cause: s.Cause, Pulled: s.Pulled, OOM: s.OOM, OOMKills: s.OOMKills, Reloads: s.Reloads, Unready: s.Unready,
 		Output: strings.ToValidUTF8(s.Output[:min(len(s.Output), swarm.MaxPreStartOutput)], "?"),
 
+		MissingDirectory: strings.ToValidUTF8(shorten.Prefix(s.MissingDirectory, maxMessage), "?"), EmptyMounts: s.EmptyMounts,
+
 		Incomplete: strings.ToValidUTF8(shorten.Prefix(s.Incomplete, maxMessage), "?"),
 	}
 }
@@ -190,6 +192,9 @@ func sanitized(s swarm.TaskStatus) swarm.TaskStatus {
 func isNews(known, report swarm.TaskStatus) bool {
 	if !known.State.Live() || report.State < known.State || report.State > swarm.TaskRejected {
 		return false
+	}
+	if report.MissingDirectory != known.MissingDirectory || report.EmptyMounts != known.EmptyMounts {
+		return true
 	}
 	return report.State > known.State || report.Message != known.Message || report.Unready != known.Unready ||
 		report.Pulled != known.Pulled || report.Cause != known.Cause || report.Reloads > known.Reloads ||

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/internal/util/codec"
+	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -22,6 +24,7 @@ type serviceSummary struct {
 	depth     int // see swarm.AssignedTask.Depth
 	dependsOn []swarm.Dependency
 	startup   swarm.Startup
+	hostDirs  []swarm.Mount
 }
 
 // load returns the services of a rendered stack, or none for the empty digest.
@@ -44,7 +47,7 @@ func (c *revisionCache) load(ctx context.Context, blobs Blobs, content swarm.Dig
 	for _, service := range stack.Services {
 		services = append(services, serviceSummary{
 			name: service.Name, spec: service.Spec, manifest: service.Task.Manifest, startup: startupOf(&service, awaited[service.Name]),
-			depth: depthOf(&stack, service.Name, depths), dependsOn: service.DependsOn,
+			depth: depthOf(&stack, service.Name, depths), dependsOn: service.DependsOn, hostDirs: hostdir.Mounts(&service),
 		})
 	}
 
@@ -73,7 +76,7 @@ func depthOf(stack *swarm.Stack, name string, depths map[string]int) int {
 // withDepths sets the start order (Depth and DependsOn) of a stack's tasks from its accepted
 // revision, and their Startup from the revision that they run. If a revision cannot be loaded, the
 // tasks still run. However, they stop and start in no particular order when their node reboots.
-func (d *Dispatcher) withDepths(ctx context.Context, view cluster, stack swarm.StackName, parts stackParts) stackParts {
+func (d *Dispatcher) withDepths(ctx context.Context, view *store.View, stack swarm.StackName, parts stackParts) stackParts {
 	if len(parts.tasks) == 0 {
 		return parts
 	}
@@ -84,7 +87,8 @@ func (d *Dispatcher) withDepths(ctx context.Context, view cluster, stack swarm.S
 	}
 	healthy, _ := d.specs.revisions.load(ctx, d.config.Blobs, record.Healthy.Content) // the accepted revision stands in
 	byName, formerByName := summariesByName(services), summariesByName(healthy)
-	for _, tasks := range parts.tasks {
+	claims := &claimIndex{view: view}
+	for node, tasks := range parts.tasks {
 		for i := range tasks {
 			task := &tasks[i]
 			service, found := byName[task.Service.Name()]
@@ -96,6 +100,7 @@ func (d *Dispatcher) withDepths(ctx context.Context, view cluster, stack swarm.S
 				service.startup.Generation = task.Startup.Generation
 				task.Startup = service.startup
 			}
+			task.Startup.Claimed = claims.on(node, service.hostDirs)
 		}
 	}
 	return parts

@@ -58,6 +58,9 @@ type Observed struct {
 	FirstStart   bool   // its container began on empty data and has not served yet
 	Initializing bool   // during that, a database's entrypoint is creating the data, and health checks wait
 	Incomplete   string // see swarm.TaskStatus
+
+	MissingDirectory string // see swarm.TaskStatus
+	EmptyMounts      uint64 // likewise
 }
 
 // Refusal is why a task could not be prepared or started.

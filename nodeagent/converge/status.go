@@ -22,6 +22,9 @@ func Status(want *swarm.AssignedTask, seen Observed) swarm.TaskStatus {
 	if status.State.Running() {
 		status.Incomplete = seen.Incomplete
 	}
+	if status.EmptyMounts = seen.EmptyMounts; status.State == swarm.TaskPreparing && seen.MissingDirectory != "" {
+		status.MissingDirectory, status.Message = seen.MissingDirectory, seen.Awaits
+	}
 	status.Reloads = seen.Last.Reloads
 	if status.State == swarm.TaskHealthy {
 		status.Reloads = seen.Reload

@@ -35,7 +35,7 @@ func (r *Runtime) Usage(ctx context.Context, ids []swarm.TaskID) ([]swarm.Usage,
 		}
 		usage.Task, usage.At = id, time.Now()
 		usage.Received, usage.Sent = traffic(int(l.task.Pid()))
-		usage.Empty = r.emptyVolumes(containerID(id))
+		usage.Empty, usage.Modified = r.emptyVolumes(containerID(id)), r.writtenFile(containerID(id))
 		all = append(all, usage)
 	}
 	return all, nil

@@ -172,6 +172,7 @@ func (v *volumeStore) ReportVolumes() (swarm.VolumeReport, error) {
 	}
 	report.Partial = size > maxReportSize || len(errs) > 0
 	aside, err := v.asideData()
+	slices.SortStableFunc(aside, func(a, b swarm.AsideCopy) int { return reportRank(a) - reportRank(b) })
 	report.Aside, errs = aside[:min(len(aside), maxReportedAside)], append(errs, err)
 	slices.SortFunc(report.Copies, func(a, b swarm.VolumeCopy) int { return cmp.Compare(a.ID, b.ID) })
 	return report, errors.Join(errs...)

@@ -42,6 +42,9 @@ func (s *Start) Started(pid int, checked bool) (err error) {
 	return err
 }
 
+// Database reports whether the container follows that convention. It is false before Started.
+func (s *Start) Database() bool { return s.database }
+
 func hasInitScriptDirectory(pid int) bool {
 	root, err := os.Open(fmt.Sprintf("/proc/%d/root", pid))
 	if err != nil {
