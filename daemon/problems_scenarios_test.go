@@ -249,6 +249,7 @@ var problemScenarios = map[status.Code]problemScenario{
 		task := c.addTask("db", 1, "w2", swarm.TaskRejected, time.Hour)
 		task.DataNode, task.Status = "w3", swarm.TaskStatus{State: swarm.TaskRejected, Cause: swarm.CauseEnvironment}
 	}),
+	"host-directory-missing": always(func(c *problemCluster) { c.task(0).Status.MissingDirectory = "/data" }),
 	"service-pinned": always(func(c *problemCluster) {
 		c.web().Constraints = []string{"node.hostname==removed"}
 		c.addTask("web", 3, "", swarm.TaskNew, time.Hour)

@@ -11,6 +11,7 @@ import (
 // controller itself would make all its other methods public too.
 type volumeCommands interface {
 	AbandonCopies(ctx context.Context, id swarm.VolumeID, slots swarm.SlotSet, by string) error
+	AbandonDirectory(ctx context.Context, path string, node swarm.NodeID, by string) (swarm.NodeID, error)
 	AdoptVolume(ctx context.Context, id swarm.VolumeID, node swarm.NodeID, by string) (swarm.NodeID, error)
 	CreateVolume(ctx context.Context, name string, node swarm.NodeID, opts map[string]string, by string) (swarm.KeptVolume, error)
 	MustStop(ctx context.Context, node swarm.NodeID) []string

@@ -161,6 +161,9 @@ func (s *Server) adoptVolume(ctx context.Context, in *struct{ Body adoptBody }) 
 }
 
 func (s *Server) releaseVolume(ctx context.Context, in *struct{ Body volumeBody }) (*body[Done], error) {
+	if in.Body.Volume[0] == '/' {
+		return s.abandonDirectory(ctx, in.Body)
+	}
 	if text, err := s.confirmEmpty(ctx, in.Body); err != nil {
 		return nil, err
 	} else if text != "" {

@@ -100,6 +100,9 @@ func mayBeAlias(cmd *cobra.Command, ref reference) bool {
 
 // check reports whether a name is certainly unknown, and asks about the nearest names if there are any.
 func (c *catalog) check(ctx context.Context, ref reference) (question string, unknown bool) {
+	if ref.kinds[0] == volume && strings.HasPrefix(ref.name, "/") { // a host directory
+		return "", false
+	}
 	objects, ok := c.list(ctx, ref.kinds...)
 	if !ok || exists(objects, ref.name) || ref.kinds[0] == service && exists(c.objects[stack], ref.name) {
 		return "", false

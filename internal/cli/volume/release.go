@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -22,7 +23,9 @@ func releaseCommand(a *cli.App) *cobra.Command {
 			"A service whose volume has no data does not start while a backup or another copy exists. Abandon the volume to\n"+
 			"let it start empty. The copies are kept.\n\n"+
 			"If the original node is still in the cluster, it sets the old data aside for one day. If the volume was moved\n"+
-			"to the lost node and the copy from before the move still exists, the replica starts with that copy instead.")
+			"to the lost node and the copy from before the move still exists, the replica starts with that copy instead.\n\n"+
+			"With the absolute path of a host directory instead of a volume, the command lets its services start although\n"+
+			"the directory has lost its files, or its node is lost. It deletes nothing.")
 	yes := cmd.Flags().BoolP("yes", "y", false, "do not prompt for confirmation")
 	release := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -38,6 +41,12 @@ func releaseCommand(a *cli.App) *cobra.Command {
 
 // confirmRelease says what a release gives up and which copies could be used instead, and prompts.
 func confirmRelease(ctx context.Context, a *cli.App, name, node string) error {
+	if strings.HasPrefix(name, "/") {
+		if !a.Confirm("Let the services of host directory " + name + " start without its files?") {
+			return errors.New("nothing was abandoned")
+		}
+		return nil
+	}
 	records, err := selectVolumes(ctx, a, func(v status.Volume) bool { return v.HasName(name) && v.Dropped == nil && !v.Unrecorded })
 	if err != nil {
 		return err

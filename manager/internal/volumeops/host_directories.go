@@ -1,0 +1,61 @@
+package volumeops
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/gitswarm/gitswarm/internal/hostdir"
+	"github.com/gitswarm/gitswarm/manager/internal/state"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// AbandonDirectory gives up the files of a host directory, so that its services may start without them. It
+// deletes nothing. node may be empty if only one has the directory. It returns that node.
+func (c *Controller) AbandonDirectory(ctx context.Context, dir string, node swarm.NodeID, by string) (swarm.NodeID, error) {
+	view := c.store.View()
+	claims := view.HostDirectories().Where(func(claim hostdir.Claim) bool {
+		return claim.Path == path.Clean(dir) && (claim.Node == node || node == "" && !claim.Released)
+	})
+	var nodes []string
+	for _, claim := range claims {
+		nodes = append(nodes, state.Hostname(view, claim.Node))
+	}
+	slices.Sort(nodes)
+	switch {
+	case len(claims) == 0:
+		return "", fmt.Errorf("abandon host directory %s: %w: no service has data there; `gitswarm status` names the path and node of one that is missing", dir, store.ErrNotFound)
+	case slices.ContainsFunc(claims, func(claim hostdir.Claim) bool { return claim.Node != claims[0].Node }):
+		return "", fmt.Errorf("abandon host directory %s: several nodes have it; add --node with one of %s", dir, strings.Join(slices.Compact(nodes), ", "))
+	}
+	if user, inUse := c.directoryUser(view, claims); inUse {
+		return "", fmt.Errorf("abandon host directory %s: in use by %s on node %s; run `gitswarm stop %s` first", dir, user.ID, nodes[0], user.Service.Stack())
+	}
+	return claims[0].Node, c.state.Propose(ctx, store.Command{By: by, AbandonDirectory: new(claims[0].Directory())})
+}
+
+// directoryUser returns a task that runs on the directory of the claims, unless another one waits for its files.
+func (c *Controller) directoryUser(view *store.View, claims hostdir.Claims) (user swarm.Task, found bool) {
+	dir := claims[0].Directory()
+	if state.IsLost(view, dir.Node) {
+		return user, false
+	}
+	for _, task := range view.TasksOn(dir.Node) {
+		if !task.Status.State.Live() {
+			continue
+		}
+		if task.Status.MissingDirectory != "" {
+			return swarm.Task{}, false
+		}
+		if !hostdir.Runs(&task) || len(claims.Of(task.Service, task.Slot)) == 0 {
+			continue
+		}
+		if service, _ := c.state.ServiceOfTask(view, task); len(claims.To(hostdir.Mounts(&service)...)) > 0 {
+			user, found = task, true
+		}
+	}
+	return user, found
+}
