@@ -57,6 +57,9 @@ func decodeEntry(data []byte) (Command, error) {
 // name is that of the field that is set: "Decide". Exactly one must be.
 func (c Command) name() (string, error) {
 	c.Change = nil // it only accompanies a command
+	if len(c.DropVolumes) > 0 {
+		c.Abandon = nil // likewise
+	}
 	name := ""
 	v := reflect.ValueOf(c)
 	for i := range v.NumField() {
