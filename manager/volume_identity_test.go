@@ -52,7 +52,7 @@ func TestUnrelatedCopiesRequireAdopt(t *testing.T) {
 	s.reportVolumes("w1", storeCopy(swarm.VolumeStamp{UID: "a", Generation: 1}))
 	s.reportVolumes("w2", storeCopy(swarm.VolumeStamp{UID: "b", Generation: 1}))
 	s.push(database("store"))
-	s.rolloutWaitsFor("gitswarm volume adopt shop/store")
+	s.rolloutWaitsFor("gitswarm volume restore shop/store found")
 	_, err := s.manager.AdoptVolume(t.Context(), "shop/store", "n1", "ana")
 	s.refuses(err, "reports no files")
 	_, err = s.manager.AdoptVolume(t.Context(), "shop/store", "w2", "ana")
@@ -98,7 +98,7 @@ func TestCopyOnRejoinedNodeSuggestsAdopt(t *testing.T) {
 	s.reportVolumes("spare", data)
 	s.until("db suggests adopting the copy", func(v *store.View) bool {
 		return slices.ContainsFunc(v.Tasks("shop"), func(task swarm.Task) bool {
-			return strings.Contains(task.Status.Message, "`gitswarm volume adopt shop/store --node spare`")
+			return strings.Contains(task.Status.Message, "`gitswarm volume restore shop/store found --node spare`")
 		})
 	})
 	_, err := s.manager.AdoptVolume(t.Context(), "shop/store", "spare", "ana")

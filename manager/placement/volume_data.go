@@ -43,7 +43,7 @@ func pinToData(w *scheduler.Wanted, view *store.View, stackView reconciler.View,
 		for _, c := range found {
 			names = append(names, hostnameIn(nodes, c.Node))
 		}
-		w.Blocked = fmt.Sprintf("nodes %s each have a copy of volume %s. To choose one, run `gitswarm volume adopt %[2]s --node NODE`", strings.Join(names, " and "), name.Shown())
+		w.Blocked = fmt.Sprintf("nodes %s each have a copy of volume %s. To choose one, run `gitswarm volume restore %[2]s found --node NODE`", strings.Join(names, " and "), name.Shown())
 	case len(found) == 1 && !found[0].Reachable:
 		w.Blocked = fmt.Sprintf("volume %s is on %s, which is down. %s", name.Shown(), hostnameIn(nodes, found[0].Node), startOrRemove(found[0].Node))
 	case len(found) > 0:
@@ -113,7 +113,7 @@ func foundElsewhere(view *store.View, nodes []swarm.Node, volume swarm.KeptVolum
 	}
 	for _, found := range copies.Of(volume.ID, view.DataStateAmong(volume.ID, nodes)).OfKind(copies.Found).Usable() {
 		if found.Stamp.Satisfies(volume.Stamp) {
-			return fmt.Sprintf("the node of volume %[1]s is lost, but %[2]s has its files. To use them, run `gitswarm volume adopt %[1]s --node %[3]s`",
+			return fmt.Sprintf("the node of volume %[1]s is lost, but %[2]s has its files. To use them, run `gitswarm volume restore %[1]s found --node %[3]s`",
 				view.VolumeName(volume.ID).Shown(), hostnameIn(nodes, found.Node), found.Node) // by ID: the lost node may have the same hostname
 		}
 	}

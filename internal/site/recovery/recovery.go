@@ -205,13 +205,13 @@ func (in Input) obstacle(v Facts, backup swarm.Backup) (LostVolume, bool) {
 	case hasFound: // a host that has kept its disk but has a new node ID
 		return LostVolume{
 			State: Waiting, Detail: in.hostname(found.Node) + " has its files, which may be newer than any backup",
-			Remedy: fmt.Sprintf("gitswarm volume adopt %s --node %s", name, found.Node),
+			Remedy: fmt.Sprintf("gitswarm volume restore %s %s --node %s", name, found.ID, found.Node),
 		}, true
 	case hasStandby:
 		// The copy has kept syncing since the state was backed up, so its recorded age says nothing.
 		return LostVolume{
 			State: Waiting, Detail: in.hostname(standby.Node) + " has a standby copy, which may be newer than any backup",
-			Remedy: "gitswarm volume failover " + v.selector(),
+			Remedy: fmt.Sprintf("gitswarm volume restore %s %s --node %s", name, standby.ID, standby.Node),
 		}, true
 	case moved.Taken.After(backup.Began):
 		return LostVolume{

@@ -56,10 +56,10 @@ func TestDecide(t *testing.T) {
 		}, Pending, "2", ""},
 		{"a surviving standby copy is not overruled", func(in *Input, v *Facts) {
 			in.Nodes[2].State, v.Records[0].Standby = swarm.NodeReady, swarm.StandbyCopy{Node: "other", Taken: began.Add(-2 * time.Hour)}
-		}, Waiting, "", "volume failover shop/data"},
+		}, Waiting, "", "volume restore shop/data standby --node other"},
 		{"files on a reinstalled host are not overruled", func(in *Input, _ *Facts) {
 			in.Nodes[0].Description.Volumes = &swarm.VolumeReport{Copies: []swarm.VolumeCopy{{ID: "shop/data", Stamp: swarm.VolumeStamp{UID: "u"}}}}
-		}, Waiting, "", "volume adopt shop/data --node new"},
+		}, Waiting, "", "volume restore shop/data found --node new"},
 		{"a newer copy that a move left is not overruled", func(_ *Input, v *Facts) {
 			v.Former = []swarm.KeptVolume{{ID: "shop/data", Node: "new", Move: &swarm.VolumeMove{To: "old", Ended: began.Add(-time.Minute)}}}
 		}, Waiting, "", "volume restore shop/data moved"},
