@@ -137,7 +137,11 @@ func (s Snapshot) recoveryOptions(v swarm.KeptVolume) []Option {
 	restores, abandon := s.restoreOptions(list, v), []Option{s.abandonOption(list, v)}
 	r, users := s.usersOf(v.ID)
 	if at := slices.IndexFunc(users, func(service swarm.Service) bool { return s.isPinned(r, service) }); at >= 0 {
-		return append(s.unpinOptions(users[at]), postponed(slices.Concat(restores, abandon), users[at])...)
+		service := users[at]
+		if next, stays := s.nextContent(r).Service(service.Name); stays {
+			service = next
+		}
+		return append(s.unpinOptions(service), postponed(slices.Concat(restores, abandon), service)...)
 	}
 	possible := slices.ContainsFunc(restores, func(o Option) bool { return o.Command != "" })
 	if option, needed := s.roomOption(r, v); needed && possible {
