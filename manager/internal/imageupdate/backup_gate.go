@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/internal/imageupdate/versions"
 	"github.com/gitswarm/gitswarm/manager/placement"
@@ -48,7 +49,7 @@ func (g *BackupGate) Hold(ctx context.Context, view *store.View, stack reconcile
 	}
 	volumes := slices.DeleteFunc(versions.VolumesToBackUp(stack.Healthy, stack.Accepted), func(id swarm.VolumeID) bool {
 		kept, _ := placement.VolumesNamed(view, id)
-		return len(kept) == 0 && len(view.BackupsOf(id)) == 0 // it has never had data
+		return len(kept) == 0 && len(copies.Of(id, view.DataState(id)).OfKind(copies.Backup)) == 0 // it has never had data
 	})
 	if record.Rollout.To.Content != record.Accepted.Content || record.Rollout.Phase != swarm.PhaseWaiting {
 		wait, _ := versions.BackupStep(volumes, nil, now, now) // the rollout must be recorded first
@@ -56,7 +57,7 @@ func (g *BackupGate) Hold(ctx context.Context, view *store.View, stack reconcile
 	}
 	var backups []swarm.Backup
 	for _, volume := range volumes {
-		backups = append(backups, completeRounds(view, stack, volume)...)
+		backups = append(backups, completeRounds(view.DataState(volume), stack, volume, view.VolumeOwner(volume))...)
 	}
 	wait, start := versions.BackupStep(volumes, backups, record.Rollout.Began, now)
 	if start != "" {
@@ -67,25 +68,29 @@ func (g *BackupGate) Hold(ctx context.Context, view *store.View, stack reconcile
 	return wait
 }
 
-// completeRounds returns the backups of a volume that count. If its replicas are backed up one after the
-// other, the successful ones count only once each replica has one from after the rollout began.
-func completeRounds(view *store.View, stack reconciler.View, volume swarm.VolumeID) []swarm.Backup {
-	backups, records, name := view.BackupsOf(volume), view.CopiesOf(volume), stack.Record.Name
-	if stack.Healthy == nil || view.VolumeOwner(volume) != name {
-		return backups
-	}
-	recent := func(b swarm.Backup) bool { return b.Good() && !b.Began.Before(stack.Record.Rollout.Began) }
-	for _, service := range stack.Healthy.Services {
-		if service.Backup == nil || swarm.NewVolumeID(name, service.Backup.Volume) != volume {
-			continue
-		}
-		for _, part := range volumeslots.Parts(records, stack.Record, service, stack.Tasks) {
-			if part.Slots != "" && !slices.ContainsFunc(volumeslots.Backups(backups, records, part.Slots), recent) {
-				return slices.DeleteFunc(backups, swarm.Backup.Good)
+// completeRounds returns the backup attempts of a volume that count. A successful one counts only if the volume
+// could be restored from it afterwards. If its replicas are backed up one after the other, it counts only once
+// each replica has one from after the rollout began.
+func completeRounds(state copies.State, stack reconciler.View, volume swarm.VolumeID, owner swarm.StackName) []swarm.Backup {
+	made := copies.Of(volume, state).OfKind(copies.Backup).Where(func(c copies.Copy) bool { return c.Defect != copies.Lost })
+	attempts := slices.DeleteFunc(slices.Clone(state.Backups), func(b swarm.Backup) bool { return len(made.Named(b.ID, "")) > 0 })
+	made = made.Where(func(c copies.Copy) bool { return c.Usable() || c.Reachable && c.Defect == copies.FailedDrill })
+	if stack.Healthy != nil && owner == stack.Record.Name {
+		recent := made.Where(func(c copies.Copy) bool { return !c.Taken.Before(stack.Record.Rollout.Began) })
+		for _, service := range stack.Healthy.Services {
+			if service.Backup == nil || swarm.NewVolumeID(owner, service.Backup.Volume) != volume {
+				continue
+			}
+			lacks := func(part volumeslots.Part) bool { return part.Slots != "" && len(recent.OfSlots(part.Slots)) == 0 }
+			if slices.ContainsFunc(volumeslots.Parts(state.Records, stack.Record, service, stack.Tasks), lacks) {
+				return attempts
 			}
 		}
 	}
-	return backups
+	for _, c := range slices.Backward(made) {
+		attempts = append(attempts, c.Backup)
+	}
+	return attempts
 }
 
 // begin starts a backup unless that was just tried, and returns why the last attempt could not start.
