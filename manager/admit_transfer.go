@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/manager/internal/guard"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
@@ -140,8 +141,12 @@ func nameTaken(name, was swarm.VolumeID) string {
 
 // hasData reports whether a node or a backup has data of a volume.
 func hasData(view *store.View, id swarm.VolumeID) bool {
-	kept, former := placement.VolumesNamed(view, id)
-	return len(kept) > 0 || len(view.BackupsOf(id)) > 0 || len(swarm.UnrecordedCopies(id, view.Nodes(), former)) > 0
+	kept, _ := placement.VolumesNamed(view, id)
+	return len(kept) > 0 || hasBackups(view, id) || len(copies.Of(id, view.DataState(id)).Unclaimed(view.CopiesOf(id))) > 0
+}
+
+func hasBackups(view *store.View, id swarm.VolumeID) bool {
+	return len(copies.Of(id, view.DataState(id)).OfKind(copies.Backup)) > 0
 }
 
 // stillOwned returns why a candidate cannot take a volume from another stack under the name as, or "".

@@ -191,7 +191,7 @@ func (m *Manager) LocalCluster(ctx context.Context) (control.LocalCluster, error
 			renamed += len(view.CopiesOf(name.ID))
 		}
 	}
-	backups := slices.DeleteFunc(view.Backups(), func(b swarm.Backup) bool { return !b.Good() || len(view.CopiesOf(b.Volume)) == 0 })
+	backedUp := slices.DeleteFunc(view.Volumes(), func(v swarm.KeptVolume) bool { return !hasBackups(view, v.ID) })
 	generated, err := m.countNeededValues(ctx, view)
 	if err != nil {
 		return local, err
@@ -199,7 +199,7 @@ func (m *Manager) LocalCluster(ctx context.Context) (control.LocalCluster, error
 	for kind, n := range map[string]int{
 		"generated variables": generated,
 		"secrets":             len(view.Secrets()), "encryption keys": len(view.AgeKeys()), "backup targets": len(view.BackupTargets()),
-		"key-value data": keys, "the names of renamed volumes": renamed, "volume backups": len(backups),
+		"key-value data": keys, "the names of renamed volumes": renamed, "volume backups": len(backedUp),
 	} {
 		if n > 0 {
 			local.Stored = append(local.Stored, kind)

@@ -152,7 +152,7 @@ func (c *candidate) dataIn(view *store.View, service swarm.Service, mount swarm.
 	if !exists || view.VolumeOwner(id) == giver {
 		return ""
 	}
-	if len(kept) == 0 && len(view.BackupsOf(id)) > 0 {
+	if len(kept) == 0 && hasBackups(view, id) {
 		return "the backups of volume " + view.VolumeName(id).Shown()
 	}
 	return "volume " + view.VolumeName(id).Shown()

@@ -3,6 +3,7 @@ package placement
 import (
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/manager/scheduler"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/reconciler"
@@ -66,7 +67,9 @@ func withVolumeGroup(w *scheduler.Wanted, view *store.View, stackView reconciler
 	for _, id := range ids {
 		kept, former := VolumesNamed(view, id)
 		if len(kept) == 0 {
-			kept = swarm.UnrecordedCopies(id, stackView.Nodes, former)
+			for _, found := range copies.Of(id, view.DataStateAmong(id, stackView.Nodes)).Unclaimed(former) {
+				kept = append(kept, found.Record)
+			}
 		} else if own := copiesOfSlot(kept, w.Slot); len(own) > 0 {
 			kept = own
 		} else if w.Slot > 1 { // an additional replica does not join the copies of the others

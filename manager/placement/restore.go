@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/manager/scheduler"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/reconciler"
@@ -54,12 +55,18 @@ func withRestoredVolume(w *scheduler.Wanted, view *store.View, stackView reconci
 				case id == volume, r.Slots != "" && v.Slots != "" && !v.Slots.Overlaps(r.Slots):
 				case nodeIn(stackView.Nodes, node).State == swarm.NodeReady:
 					w.Volumes = append(w.Volumes, swarm.KeptVolume{ID: id, Node: node})
-				case v.Standby.Usable() && w.Node == "":
-					w.Home = v.Standby.Node
+				case w.Node == "":
+					w.Home = cmp.Or(standbyNode(view, stackView.Nodes, v), w.Home)
 				}
 			}
 		}
 	}
+}
+
+// standbyNode returns the node that has a standby copy of v, or "".
+func standbyNode(view *store.View, nodes []swarm.Node, v swarm.KeptVolume) swarm.NodeID {
+	standby, _ := copies.Of(v.ID, view.DataStateAmong(v.ID, nodes)).OfKind(copies.Standby).OfSlots(v.Slots).Newest()
+	return standby.Node
 }
 
 // restoringOn returns the node to which a restore in progress takes a copy, or "".
