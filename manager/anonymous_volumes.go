@@ -48,8 +48,8 @@ func (c *candidate) checkAnonymousVolumes() {
 		for _, dir := range policy.Unkept(service) {
 			if service.Task.StorageOf(dir).Mount == nil { // the loader has reported those of the Compose file
 				c.loaded.Findings = append(c.loaded.Findings, finding("image", swarm.Warned, fmt.Sprintf(
-					"%s has no volume, so the data that the image stores there survives restarts and updates, but is lost when the replica moves to another node; "+
-						"mount a volume to keep it, or a tmpfs to discard it", dir)))
+					"%s has no volume, so the data that the image stores there is in an anonymous volume, which no backup of files or standby copy includes, "+
+						"and is lost if the replica's node fails; mount a volume there to keep it, or a tmpfs to discard it", dir)))
 			}
 		}
 		mount, alone := service.WritesAnonymousDataAlone()

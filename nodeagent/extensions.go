@@ -78,6 +78,8 @@ type volumeCopies interface {
 	ReportVolumes() (swarm.VolumeReport, error)
 	volumesync.Volumes
 	StandbyDir() string
+	MeasureLineage(context.Context, swarm.TaskID) (int64, error)
+	RetireLineage(context.Context, swarm.TaskID) error
 	CheckUnused(context.Context, swarm.VolumeID) error
 	WhileFrozen(ctx context.Context, volumes []swarm.VolumeID, readOnly func(swarm.TaskID) bool, limit time.Duration,
 		capture func(context.Context) error) (time.Duration, error)

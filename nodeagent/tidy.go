@@ -32,6 +32,7 @@ func (a *Agent) keepTidy(ctx context.Context) error {
 			return ctx.Err()
 		case <-prune.C:
 			a.expireAside()
+			a.pruneAnonymousVolumes()
 			a.sweepDirectories()
 			continue
 		case <-a.tidy:

@@ -22,7 +22,13 @@ const progressInterval = 64 << 20
 func (a *Agent) serveVolume(ctx context.Context, up wire.Attached, request swarm.VolumeRequest, frames <-chan wire.DownFrame) error {
 	volumes := a.runtime
 	send := func(frame swarm.VolumeFrame) error { return up.Send(&wire.UpFrame{Volume: &frame}) }
-	switch {
+	switch lineage, anonymous := swarm.LineageOf(request.Volume); {
+	case request.Measure && anonymous:
+		size, err := a.measureLineage(ctx, lineage)
+		if err != nil {
+			return err
+		}
+		return send(swarm.VolumeFrame{Size: size})
 	case request.Measure:
 		size, free, err := volumes.MeasureVolume(ctx, request.Volume)
 		if err != nil {

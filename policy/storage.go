@@ -251,7 +251,7 @@ func (s Storage) instead(stack swarm.StackName, service swarm.Service, target st
 			}
 			return fmt.Sprintf("%s becomes %svolume %s", target, part, s.name(stack, mount))
 		case mount.Kind == swarm.MountVolume:
-			return target + " becomes an anonymous volume, which is lost when the replica moves to another node"
+			return target + " becomes an anonymous volume, which is lost if the replica's node fails"
 		case mount.Kind == swarm.MountBind:
 			return fmt.Sprintf("%s becomes a bind mount of %s", target, mount.Source)
 		case mount.Kind == swarm.MountFilesystem && mount.Filesystem != "tmpfs":

@@ -101,12 +101,17 @@ func (s *comparison) mover(st *replica, g target) *task {
 // room for both; by movesFirst where only the place does. A job never runs twice.
 func (s *comparison) startsFirst(st *replica, g target) bool {
 	switch {
-	case st.service.ends:
+	case st.service.ends, st.any((*task).awaitsFinalCopy):
 		return false
 	case st.any(func(t *task) bool { return t.holding() && !s.moves(t, g) }):
 		return s.order(st, g) == swarm.StartFirst && !st.any(func(t *task) bool { return t.staying() && t.NoRoom != "" })
 	}
 	return s.movesFirst(st, g)
+}
+
+// awaitsFinalCopy reports whether the task gets its anonymous volumes only once its predecessor has stopped.
+func (t *task) awaitsFinalCopy() bool {
+	return t.AwaitsLineage() && t.LineageMove.Stage == swarm.LineageCutover
 }
 
 // movesFirst reports whether a replica that moves has two tasks for a while.
@@ -152,6 +157,8 @@ func claims(def *swarm.Service) bool {
 func (s *comparison) mayGo(st *replica, t, keeper *task, first bool) bool {
 	switch {
 	case keeper.healthy(), !first && s.ready(keeper) && keeper.Desired < swarm.DesiredRun: // else it was begun when two were allowed
+		return true
+	case keeper.awaitsFinalCopy() && s.ready(keeper):
 		return true
 	case !t.healthy() && (t.unwelcome != "" || !first):
 		return true

@@ -90,7 +90,7 @@ func (s *changes) runPreStart(st *replica, g target, keeper *task) (waits bool) 
 		return false
 	}
 	step := s.pendingStep(st, g.def, &keeper.Task)
-	if step == nil {
+	if step == nil || step.PreStart.PerReplica && keeper.AwaitsLineage() { // such a step needs those volumes too
 		return false
 	}
 	s.ask(keeper.NotBefore)

@@ -175,6 +175,9 @@ func (s *comparison) order(st *replica, g target) swarm.Order {
 
 // ready reports whether the task could run at once.
 func (s *situation) ready(t *task) bool {
+	if t.AwaitsLineage() { // it can run only after the final copy, for which the old task has to stop
+		return t.awaitsFinalCopy() && t.Status.State >= swarm.TaskPrepared
+	}
 	return t.Status.State >= swarm.TaskPrepared && !s.now.Before(t.NotBefore) || t.Desired >= swarm.DesiredRun
 }
 
@@ -188,7 +191,7 @@ func (s *situation) useless(st *replica, t *task) bool {
 // raise asks the keeper to run once it may.
 func (s *changes) raise(st *replica, g target, keeper *task, first bool) {
 	switch {
-	case keeper.Desired >= swarm.DesiredRun:
+	case keeper.Desired >= swarm.DesiredRun, keeper.AwaitsLineage():
 		return
 	case s.now.Before(keeper.NotBefore):
 		s.ask(keeper.NotBefore)

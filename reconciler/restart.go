@@ -159,9 +159,9 @@ func (s *changes) forgetReplica(sv *service, st *replica) {
 	}
 
 	first := slices.IndexFunc(st.tasks, func(t *task) bool { return s.failed(sv, st, t) })
-	served := -1 // the last that was healthy: its successors may have yet to take over its data
+	served := -1 // the last that had the replica's data: its successors may have yet to take it over
 	for i, t := range st.tasks {
-		if !t.Status.Healthy.IsZero() {
+		if t.HadLineage() {
 			served = i
 		}
 	}

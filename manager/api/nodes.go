@@ -75,6 +75,11 @@ func (s *Server) getNode(ctx context.Context, in *struct {
 				node.Moves, node.MustStop = s.nodes().PlanDrainMoves(ctx, named.ID, s.nodeIDs(in.With), node.MustStop)
 			}
 			node.LeftBehind = s.nodes().LeftBehind(ctx, named.ID, node.MustStop)
+			if !in.KeepVolumes {
+				var stuck []string
+				node.AnonymousVolumes, stuck = s.nodes().AnonymousVolumesOn(ctx, named.ID)
+				node.LeftBehind = append(node.LeftBehind, stuck...)
+			}
 			return answer(node)
 		}
 	}

@@ -88,23 +88,7 @@ func (s *Server) moveVolume(ctx context.Context, in *struct{ Body moveBody }) (*
 	if len(names) > 1 {
 		text = "volumes " + strings.Join(names, " and ") + ", which are mounted together, are"
 	}
-	return answer(Done{Text: s.snapshot(ctx).anonymousDataLeftBy(moved) + text + " moving to " + s.hostname(to.ID)})
-}
-
-// anonymousDataLeftBy returns a line for each service that moves with the volumes, but without its anonymous volume.
-func (s lookup) anonymousDataLeftBy(moved []swarm.VolumeID) string {
-	var text strings.Builder
-	moves := func(id swarm.VolumeID) bool { return slices.Contains(moved, id) }
-	for _, record := range s.Stacks {
-		stack, _ := s.ContentOf(record.Healthy)
-		for _, service := range cmp.Or(stack, &swarm.Stack{}).Services {
-			if mount, found := service.AnonymousData(); found && slices.ContainsFunc(ownership.Mounted(record.Name, service.Task), moves) {
-				fmt.Fprintf(&text, "warning: %s/%s loses its anonymous volume at %s; to keep it, cancel the move and mount a named volume there\n",
-					record.Name, service.Name, mount.Target)
-			}
-		}
-	}
-	return text.String()
+	return answer(Done{Text: text + " moving to " + s.hostname(to.ID)})
 }
 
 func (s *Server) stopMove(ctx context.Context, in *struct{ Body volumeBody }) (*body[Done], error) {

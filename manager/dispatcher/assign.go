@@ -229,6 +229,9 @@ func assigned(t swarm.Task, offline bool) swarm.AssignedTask {
 	if t.Run != nil {
 		a.VolumesOf = t.Run.Before
 	}
+	if t.AwaitsLineage() {
+		a.Desired = swarm.DesiredPrepare
+	}
 	if !t.Status.State.Live() { // a node that lost its record of the end, on a full disk, must not start it again
 		a.Desired = max(a.Desired, swarm.DesiredStop)
 	}

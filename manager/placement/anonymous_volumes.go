@@ -12,7 +12,7 @@ import (
 )
 
 // maxHomeRejections is how many tasks in a row the node with a replica's anonymous volumes may fail to
-// prepare before the replica does without them.
+// prepare before the replica tries another node.
 const maxHomeRejections = 3
 
 func keepsAnonymousVolumes(service swarm.Service) bool {
@@ -20,7 +20,7 @@ func keepsAnonymousVolumes(service swarm.Service) bool {
 }
 
 // preferAnonymousVolumeNode makes a replica prefer the node that has its anonymous volumes. They do not
-// pin it: if it cannot run there, it starts elsewhere with what the image has.
+// pin it: if it cannot run there, they follow it, see takeAlongLineage.
 func preferAnonymousVolumeNode(w *scheduler.Wanted, stackView reconciler.View, service swarm.Service, task swarm.Task) {
 	if w.Home == "" {
 		w.Home, w.Earlier = anonymousVolumeNode(stackView, service, task)
@@ -53,8 +53,12 @@ func awaitAnonymousVolumeNode(w *scheduler.Wanted, stackView reconciler.View, se
 	if node.Availability == swarm.NodeActive {
 		state, remedy = "not ready", "Wait for it"
 	}
-	w.Blocked = fmt.Sprintf("its anonymous volume at %s is on %s, which is %s. %s, or give up the data with `gitswarm node drain %[2]s`",
-		mount.Target, name, state, remedy)
+	instead := "move it"
+	if !isUp(node) {
+		instead = "give up the data"
+	}
+	w.Blocked = fmt.Sprintf("its anonymous volume at %s is on %s, which is %s. %s, or %s with `gitswarm node drain %[2]s`",
+		mount.Target, name, state, remedy, instead)
 }
 
 // anonymousVolumeNode returns the node that has the anonymous volumes of a task's replica, or "", and the
@@ -65,11 +69,9 @@ func anonymousVolumeNode(stackView reconciler.View, service swarm.Service, task 
 	}
 	task.ID = "" // a plan asks about the running task, which counts too
 	earlier := predecessors(stackView.Tasks, task)
-	at := slices.IndexFunc(earlier, wasHealthy)
+	at := lineageHolder(earlier)
 	if at < 0 {
-		if at = slices.IndexFunc(earlier, hasRun); at < 0 {
-			return "", nil
-		}
+		return "", nil
 	}
 	home, rejections := earlier[at].Node, 0
 	for _, t := range earlier[:at] {
@@ -88,6 +90,14 @@ func anonymousVolumeNode(stackView reconciler.View, service swarm.Service, task 
 	return home, holders
 }
 
+// lineageHolder returns the index of the predecessor whose node has the replica's data, or -1.
+func lineageHolder(earlier []swarm.Task) int {
+	if at := slices.IndexFunc(earlier, func(t swarm.Task) bool { return t.HadLineage() }); at >= 0 {
+		return at
+	}
+	return slices.IndexFunc(earlier, hasRun)
+}
+
 // lineageOf returns Task.Lineage for a task that has just got its node. Once a replica has been healthy
 // elsewhere, what it left on a node is stale, and it starts there with new volumes.
 func lineageOf(stackView reconciler.View, service swarm.Service, task swarm.Task) swarm.TaskID {
@@ -96,9 +106,9 @@ func lineageOf(stackView reconciler.View, service swarm.Service, task swarm.Task
 	}
 	for _, t := range predecessors(stackView.Tasks, task) {
 		switch {
-		case t.Node != task.Node && wasHealthy(t):
+		case t.Node != task.Node && t.HadLineage():
 			return ""
-		case t.Node != task.Node:
+		case t.Node != task.Node, t.LineageMove != nil && t.LineageMove.Stage < swarm.LineageSkipped:
 		case t.Lineage != "":
 			return t.Lineage
 		case hasRun(t):

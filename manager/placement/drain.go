@@ -137,8 +137,8 @@ func anonymousDataOf(stackView reconciler.View, task swarm.Task) (swarm.Mount, b
 	return service.AnonymousData()
 }
 
-// LeftBehind returns the replicas that a drain would separate from their bind mounts or anonymous volumes, by
-// starting them on another node, at once or when they are started again. The stops argument is the
+// LeftBehind returns the replicas that a drain would separate from their bind mounts, by starting
+// them on another node, at once or when they are started again. The stops argument is the
 // result of MustStop. Those replicas are excluded, unless they move as soon as another node has room.
 func LeftBehind(view *store.View, node swarm.NodeID, stops []string, read func(swarm.StackName) (reconciler.View, error)) (replicas []string) {
 	for _, task := range view.TasksOn(node) {
@@ -153,8 +153,7 @@ func LeftBehind(view *store.View, node swarm.NodeID, stops []string, read func(s
 		fitsElsewhere := func() bool {
 			return slices.ContainsFunc(view.Nodes(), func(other swarm.Node) bool { return other.ID != node && service.Fits(&other) })
 		}
-		mount, anonymous := anonymousDataOf(stackView, task)
-		if !anonymous && (!task.Status.State.Live() || task.Desired > swarm.DesiredRun) {
+		if !task.Status.State.Live() || task.Desired > swarm.DesiredRun {
 			// A stopped replica starts again with the newest definition, and has data only where it last ran.
 			service, found = stackView.Accepted.Service(task.Service.Name())
 			home, abandoned := storedDirectories(view, stackView, service).home(service, task.Slot)
@@ -162,9 +161,6 @@ func LeftBehind(view *store.View, node swarm.NodeID, stops []string, read func(s
 			found = found && hasData && fitsElsewhere()
 		}
 		dirs := service.WrittenFolders()
-		if anonymous {
-			dirs = append(dirs, mount.Target+" (anonymous volume, whose data is lost)")
-		}
 		if !found || service.Mode.PerNode() || len(dirs) == 0 {
 			continue
 		}

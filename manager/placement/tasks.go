@@ -69,12 +69,13 @@ func (p *Placer) placeTasks(view *store.View, stackView reconciler.View, decide 
 	for i, placement := range placements {
 		placed := pending[i]
 		assignTo(&placed, placement, stackView, table)
+		decide.Decision.Events = append(decide.Decision.Events, takeAlongLineage(stackView, &placed)...)
 		if i < len(created) {
 			decide.Decision.Create[i] = placed
 		} else if placed.Node != "" || placed.Status.Message != pending[i].Status.Message {
 			decide.Decision.Desire = append(decide.Decision.Desire, swarm.Desire{
 				Task: placed.ID, Desired: placed.Desired, Node: placed.Node, Addresses: placed.Addresses, Message: placed.Status.Message, Claims: placed.Claims,
-				Lineage: placed.Lineage,
+				Lineage: placed.Lineage, LineageMove: placed.LineageMove,
 			})
 		}
 		if placed.Node != "" && placement.Node != "" { // a global service's task has a node even if it is rejected

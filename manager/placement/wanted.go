@@ -66,6 +66,7 @@ func wantedBy(view *store.View, stackView reconciler.View, service swarm.Service
 		pinToWorkTree(&w, view, stackView, service)
 		preferAnonymousVolumeNode(&w, stackView, service, task)
 		awaitAnonymousVolumeNode(&w, stackView, service, task)
+		avoidOlderNodes(&w, stackView, service, task)
 		withVolumeGroup(&w, view, stackView, service)
 		nearSharedPaths(&w, stackView, service)
 		withSpread(&w, stackView, service)

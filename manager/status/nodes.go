@@ -34,8 +34,10 @@ type Node struct {
 	Tasks        int               `json:"tasks" doc:"number of tasks running on the node"`
 	MustStop     []string          `json:"mustStop,omitempty" doc:"replicas that would stop if the node were drained because no other node can run them; only when a single node is requested"`
 	LeftBehind   []string          `json:"leftBehind,omitempty" doc:"replicas that would leave bind-mounted data behind if the node were drained, with the host directories; only when a single node is requested"`
-	Waits        []string          `json:"waits,omitempty" doc:"tasks that a drain stops only once a job has finished or another member of their quorum group serves; only when a single node is requested"`
+	Waits        []string          `json:"waits,omitempty" doc:"tasks that a drain stops only once a job has finished or another member of their quorum group serves, and replicas whose anonymous volumes are being copied; only when a single node is requested"`
 	Moves        []string          `json:"moves,omitempty" doc:"volumes that a drain would move, with their destinations; only when a single node is requested"`
+
+	AnonymousVolumes []string `json:"anonymousVolumes,omitempty" doc:"replicas whose anonymous volumes have files on the node, with their paths; only when a single node is requested"`
 
 	CannotBuild string `json:"cannotBuild,omitempty" doc:"why the node cannot build images"`
 

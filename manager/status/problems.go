@@ -96,6 +96,7 @@ func (s Snapshot) problems(stacks []Stack) []Problem {
 		s.lostDirectoryProblems(),
 		s.awaitedVolumeProblems(),
 		s.constraintProblems(),
+		s.anonymousMoveProblems(),
 		s.dataProblems(),
 		s.recoveryProblems(),
 		s.cronProblems(),

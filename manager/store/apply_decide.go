@@ -102,6 +102,12 @@ func (ch *change) desire(d swarm.Desire) {
 	if !ok {
 		return
 	}
+	if d.LineageMove != nil && d.Node == "" {
+		if !t.AwaitsLineage() || d.LineageMove.Stage < t.LineageMove.Stage { // the move was given up meanwhile
+			return
+		}
+		t.LineageMove = d.LineageMove
+	}
 	if d.Desired > t.Desired {
 		at := d.At
 		if at.IsZero() {
@@ -142,7 +148,7 @@ func (ch *change) place(t *swarm.Task, d swarm.Desire) {
 		return
 	}
 	if t.Node == "" {
-		t.Node, t.Lineage = d.Node, d.Lineage
+		t.Node, t.Lineage, t.LineageMove = d.Node, d.Lineage, d.LineageMove
 	}
 	if len(d.Addresses) > 0 {
 		t.Addresses = d.Addresses

@@ -65,7 +65,7 @@ func (m *Mover) catchUp(ctx context.Context, move Move, tracker *progressTracker
 		return err
 	}
 	for {
-		if err := m.converge(ctx, move, tracker); err != nil {
+		if err := m.precopyVolumes(ctx, move, tracker); err != nil {
 			return err
 		}
 		if !m.isBusy(ctx, move) {
@@ -79,8 +79,20 @@ func (m *Mover) catchUp(ctx context.Context, move Move, tracker *progressTracker
 	}
 }
 
+// precopyVolumes copies the volumes of a move, and the anonymous ones of its replicas, while they are in use.
+func (m *Mover) precopyVolumes(ctx context.Context, move Move, tracker *progressTracker) error {
+	err := m.converge(ctx, func() (swarm.SyncResult, error) {
+		return m.sync(ctx, move, swarm.SyncLive, func(p swarm.SyncProgress) { tracker.progress(ctx, false, min(p.Done, move.Size)) })
+	})
+	failed, reported := errors.AsType[*swarm.SyncError](err)
+	if onlyLongerStop := reported && failed.Failure == swarm.SyncPauseTooLong || isSourceFull(err, move); err != nil && !onlyLongerStop {
+		return err
+	}
+	return m.sendLineages(ctx, move, false)
+}
+
 // converge repeats a live sync until another pass would not shorten the final one.
-func (m *Mover) converge(ctx context.Context, move Move, tracker *progressTracker) error {
+func (m *Mover) converge(ctx context.Context, sync func() (swarm.SyncResult, error)) error {
 	select {
 	case m.precopies <- struct{}{}:
 		defer func() { <-m.precopies }()
@@ -90,10 +102,7 @@ func (m *Mover) converge(ctx context.Context, move Move, tracker *progressTracke
 	var previous swarm.SyncResult
 	for pass := range maxPasses {
 		began := time.Now()
-		result, err := m.sync(ctx, move, swarm.SyncLive, func(p swarm.SyncProgress) { tracker.progress(ctx, false, min(p.Done, move.Size)) })
-		if failed, ok := errors.AsType[*swarm.SyncError](err); ok && failed.Failure == swarm.SyncPauseTooLong || isSourceFull(err, move) {
-			return nil // the move still works, with a longer stop
-		}
+		result, err := sync()
 		if err != nil || time.Since(began) < shortPass || pass > 0 && (result.Sent < smallPass || result.Sent > previous.Sent*3/4) {
 			return err
 		}
@@ -103,8 +112,11 @@ func (m *Mover) converge(ctx context.Context, move Move, tracker *progressTracke
 }
 
 func (m *Mover) sync(ctx context.Context, move Move, mode swarm.SyncMode, progress func(swarm.SyncProgress)) (swarm.SyncResult, error) {
-	request := swarm.VolumeSync{Volumes: move.Volumes, From: move.Node, To: move.To, Mode: mode, MaxPause: move.maxPause}
-	return m.syncer().SyncVolumes(ctx, request, progress)
+	return m.syncer().SyncVolumes(ctx, move.request(mode), progress)
+}
+
+func (m Move) request(mode swarm.SyncMode) swarm.VolumeSync {
+	return swarm.VolumeSync{Volumes: m.Volumes, From: m.Node, To: m.To, Mode: mode, MaxPause: m.maxPause}
 }
 
 // isSourceFull reports whether a sync failed because the source has no room for its index.
@@ -156,6 +168,9 @@ func (m *Mover) transferRest(ctx context.Context, move Move) error {
 	syncer := m.syncer()
 	taken, err := finalCopy(ctx, syncer, move)
 	if err == nil && taken.IsZero() {
+		if err := m.sendLineages(ctx, move, true); err != nil {
+			return errors.New(err.Error()) // not a reason to copy the named volumes in another way
+		}
 		var result swarm.SyncResult
 		tracker := &progressTracker{mover: m, move: move, reportedAt: time.Now()}
 		mode := swarm.SyncFinal

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/containerd/errdefs"
 
@@ -142,6 +143,13 @@ func (v *volumeStore) recordAnonymousVolumes(ctx context.Context, id swarm.TaskI
 	if err != nil {
 		return err
 	}
+	if err := os.Remove(filepath.Join(home, movedFile)); err == nil {
+		if err := syncDir(home); err != nil {
+			return err
+		}
+	} else if !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
 	containers, err := v.list(ctx)
 	if err != nil {
 		return err
@@ -218,9 +226,13 @@ func (r *Runtime) PruneAnonymousVolumes(lineages func() []swarm.TaskID) error {
 		live[containerID(id)] = true
 	}
 	for _, entry := range entries {
-		if home := filepath.Join(r.lineagesDir(), entry.Name()); live[entry.Name()] {
+		home := filepath.Join(r.lineagesDir(), entry.Name())
+		switch retired, expiryErr := r.expireLineage(home, time.Now()); {
+		case retired:
+			err = errors.Join(err, expiryErr)
+		case live[entry.Name()]:
 			err = errors.Join(err, r.pruneLineage(home))
-		} else {
+		default:
 			err = errors.Join(err, os.RemoveAll(home))
 		}
 	}

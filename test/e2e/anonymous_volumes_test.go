@@ -24,7 +24,7 @@ func TestImageVolumeLastsAsLongAsItsService(t *testing.T) {
 `, release, replicas)}
 	}
 	w := settled(t, stack(1, 1))
-	expect(t, "the warnings", w.run(0, "status", "shop"), "lost when the replica moves", "the old one stops before the new one starts")
+	expect(t, "the warnings", w.run(0, "status", "shop"), "lost if the replica's node fails", "the old one stops before the new one starts")
 	w.in("shop/db", "write", "/rows/note", "kept")
 	w.run(0, "restart", "shop", "--wait")
 	w.run(0, "stop", "shop")

@@ -41,7 +41,7 @@ func (n *Names) Give(service swarm.Service, mounts []swarm.Mount, warn func(targ
 				continue
 			}
 		}
-		warn(mount.Target, mount.Target+" is an anonymous volume, so its data survives restarts and updates, but is lost when the replica moves to another node; use a named volume to keep it")
+		warn(mount.Target, mount.Target+" is an anonymous volume, so its data survives restarts, updates and moves, but is lost if the replica's node fails; use a named volume to keep it")
 	}
 }
 

@@ -26,7 +26,7 @@ func nodeDrainCommand(a *cli.App) *cobra.Command {
 			"replica, the old one stops only after its replacement is healthy; otherwise it stops first. If no other\n" +
 			"node has the memory, CPU or label that a task requires, the task keeps running on this node until another\n" +
 			"node can take it. Run `gitswarm ps` to see what is missing.\n\n" +
-			"Volumes move with their services, as with `gitswarm volume move`: they are copied while the services run,\n" +
+			"Named and anonymous volumes move with their replicas: they are copied while the replicas run,\n" +
 			"which then stop briefly. For a quick reboot of a node with large volumes, pass --keep-volumes.\n" +
 			"Replicas with data in named or anonymous volumes then stop and wait for the node.\n\n" +
 			"Some replicas are stopped instead of moved. If a volume that stays, a host port or max_replicas_per_node\n" +
@@ -37,9 +37,8 @@ func nodeDrainCommand(a *cli.App) *cobra.Command {
 			"A member of a quorum group stops only while the other members are healthy. If every other node has a member,\n" +
 			"it stays with its volume and is stopped until the node is activated. So is a service that looks like one.\n\n" +
 			"Before it drains the node, the command lists the volumes that move and the replicas that will be stopped.\n" +
-			"It also lists replicas that write to bind mounts, because their data stays on the node, and those that\n" +
-			"lose the data in an anonymous volume. On a terminal, the command then prompts for confirmation;\n" +
-			"otherwise it only prints a warning.",
+			"It also lists replicas that write to bind mounts, because their data stays on the node. On a terminal,\n" +
+			"the command then prompts for confirmation; otherwise it only prints a warning.",
 		Example: "  gitswarm node drain w2 --wait && ssh w2 reboot\n  gitswarm node activate w2",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			body, query := map[string]any{"availability": swarm.NodeDrained}, url.Values{}
@@ -71,7 +70,7 @@ func nodeDrainCommand(a *cli.App) *cobra.Command {
 
 // pauseTogether pauses nodes that are drained together, so that no volume moves from one to another.
 func pauseTogether(ctx context.Context, a *cli.App, nodes []status.Node) error {
-	if len(nodes) < 2 || !slices.ContainsFunc(nodes, func(n status.Node) bool { return len(n.Moves)+len(n.MustStop) > 0 }) {
+	if len(nodes) < 2 || !slices.ContainsFunc(nodes, func(n status.Node) bool { return len(n.Moves)+len(n.AnonymousVolumes)+len(n.MustStop) > 0 }) {
 		return nil
 	}
 	for _, node := range nodes {
@@ -103,7 +102,7 @@ func awaitEmpty(ctx context.Context, a *cli.App, nodes []string, timeout time.Du
 			if err != nil {
 				return err
 			}
-			if node.Tasks == 0 && moving == 0 && (node.FloatingIP == nil || !node.FloatingIP.Busy) {
+			if node.Tasks+moving+len(node.Waits) == 0 && (node.FloatingIP == nil || !node.FloatingIP.Busy) {
 				break
 			}
 			for _, wait := range node.Waits {
@@ -172,19 +171,29 @@ func confirmDrain(ctx context.Context, a *cli.App, nodes []string, query url.Val
 		if found = append(found, node); node.Availability == "drained" {
 			node.MustStop = nil
 		}
-		harmed += len(node.Moves) + len(node.MustStop) + len(node.LeftBehind) + len(node.Waits)
+		anonymous := withoutReplicas(node.AnonymousVolumes, slices.Concat(node.MustStop, node.LeftBehind))
+		harmed += len(anonymous) + len(node.Moves) + len(node.MustStop) + len(node.LeftBehind) + len(node.Waits)
 		warn := func(what string, replicas []string) {
 			if len(replicas) > 0 {
 				fmt.Fprintf(a.Stderr, "%s draining %s %s:\n  %s\n", a.Paint.Yellow("warning:"), name, what, strings.Join(replicas, "\n  "))
 			}
 		}
 		warn("moves these volumes, and stops their services briefly", node.Moves)
+		warn("moves the anonymous volumes of these replicas, and stops them briefly", anonymous)
 		warn("stops these replicas, which cannot run on another node, until "+name+" is back in service", node.MustStop)
 		warn("has to wait for jobs or quorum groups", node.Waits)
-		warn("moves these replicas away from their data in bind mounts or anonymous volumes on "+name, node.LeftBehind)
+		warn("leaves the data of these replicas on "+name, node.LeftBehind)
 	}
 	if harmed > 0 && !yes && a.Interactive() && !a.Confirm("Drain anyway?") {
 		return nil, fmt.Errorf("nothing was drained")
 	}
 	return found, nil
+}
+
+// withoutReplicas returns the entries, which begin with a replica and a colon, whose replica is not among others.
+func withoutReplicas(entries, others []string) []string {
+	return slices.DeleteFunc(slices.Clone(entries), func(entry string) bool {
+		replica, _, _ := strings.Cut(entry, ":")
+		return slices.ContainsFunc(others, func(other string) bool { return strings.HasPrefix(other, replica+":") })
+	})
 }

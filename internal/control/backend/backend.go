@@ -111,6 +111,7 @@ type Planner interface {
 type Nodes interface {
 	MustStop(ctx context.Context, node swarm.NodeID) []string
 	LeftBehind(ctx context.Context, node swarm.NodeID, stops []string) []string
+	AnonymousVolumesOn(ctx context.Context, node swarm.NodeID) (all, stuck []string)
 	PlanDrainMoves(ctx context.Context, node swarm.NodeID, avoid []swarm.NodeID, stops []string) (moves, remaining []string)
 	PlanKeptVolumes(ctx context.Context, node swarm.NodeID, stops []string) []string
 	MoveVolumesOff(ctx context.Context, node swarm.NodeID, by string) (lines []string)

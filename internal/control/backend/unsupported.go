@@ -116,6 +116,9 @@ func (Unsupported) Down(context.Context, control.DownRequest, string) (control.D
 
 func (Unsupported) MustStop(context.Context, swarm.NodeID) []string             { return nil }
 func (Unsupported) LeftBehind(context.Context, swarm.NodeID, []string) []string { return nil }
+func (Unsupported) AnonymousVolumesOn(context.Context, swarm.NodeID) (all, stuck []string) {
+	return nil, nil
+}
 func (Unsupported) PlanDrainMoves(_ context.Context, _ swarm.NodeID, _ []swarm.NodeID, stops []string) ([]string, []string) {
 	return nil, stops
 }

@@ -161,6 +161,9 @@ const (
 
 // fateOf decides about a copy. The wanted argument says whether its volume has a standby policy.
 func fateOf(view *store.View, node swarm.NodeID, found swarm.StandbyInfo, wanted bool) fate {
+	if lineage, anonymous := swarm.LineageOf(found.Volume); anonymous {
+		return fateOfLineage(view, node, lineage, found)
+	}
 	if _, ok := recoverableFrom(view, node, found); ok {
 		return fateRecord
 	}
@@ -188,6 +191,16 @@ func fateOf(view *store.View, node swarm.NodeID, found swarm.StandbyInfo, wanted
 		return fateUndecided
 	case !isCopyOf(found, node, v):
 		return fateRetire
+	}
+	return fateRemove
+}
+
+// fateOfLineage decides about a copy of anonymous volumes, which only a move makes.
+func fateOfLineage(view *store.View, node swarm.NodeID, lineage swarm.TaskID, found swarm.StandbyInfo) fate {
+	awaited := slices.ContainsFunc(view.TasksOn(node), func(t swarm.Task) bool { return t.AwaitsLineage() && t.Lineage == lineage })
+	moving := slices.ContainsFunc(view.MovingVolumes(), func(v swarm.KeptVolume) bool { return ownership.NeedsCopyOn(v, node) })
+	if unplaced := found.Final && !found.Promoted && view.Now().Sub(found.Taken) < removeTimeout; awaited || moving || unplaced {
+		return fateUndecided
 	}
 	return fateRemove
 }

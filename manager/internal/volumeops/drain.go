@@ -32,7 +32,7 @@ func (c *Controller) PlanKeptVolumes(ctx context.Context, node swarm.NodeID, sto
 }
 
 // canKeepVolumes reports whether a replica that waits for a node gets its anonymous volumes back. With an
-// older agent or manager it would not, so it moves, and LeftBehind names the loss.
+// older agent or manager it would not, so it keeps running there: see AnonymousVolumesOn.
 func (c *Controller) canKeepVolumes(id swarm.NodeID) bool {
 	node, _ := c.store.View().Node(id)
 	return node.Description.Level >= swarm.ComposeLevel && c.store.Speaks(swarm.ComposeLevel)

@@ -189,7 +189,7 @@ func (c *Controller) checkMovable(ctx context.Context, view *store.View, move vo
 			return nil, fmt.Errorf("task %s is using the volume, and a move would interrupt it; wait until it finishes", task.ID)
 		}
 	}
-	return users, c.checkOneMember(ctx, view, users)
+	return users, cmp.Or(c.checkOneMember(ctx, view, users), c.checkAnonymousData(ctx, view, move))
 }
 
 // serviceAfterMove returns the definition with which a task starts again. If its own was superseded or

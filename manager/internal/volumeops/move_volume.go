@@ -27,12 +27,9 @@ var ErrNoMoves = errors.New("this manager is not configured to copy volumes betw
 
 // RunMoves runs the volume migration controller for one leader term.
 func (c *Controller) RunMoves(ctx context.Context) error {
-	if c.agents.Volumes == nil {
-		return nil
-	}
 	return volumes.New(volumes.Config{
 		Store: c.store, Agents: c.agents.Volumes, Users: c.state.MountedOn, Log: c.log, Prepare: c.prepareMove, Arriving: c.reviveOnSwitchover,
-		Contents: c.state.Content,
+		Contents: c.state.Content, Lineages: c.agents.Standby, LineagesOf: c.lineagesOf,
 	}).Run(ctx)
 }
 
@@ -103,6 +100,9 @@ func (c *Controller) prepareMove(ctx context.Context, move volumes.Move) error {
 	}
 	if slices.ContainsFunc(group, func(id swarm.VolumeID) bool { return !slices.Contains(move.Volumes, id) }) {
 		return errors.New("its services have started to use another volume; start the move again")
+	}
+	if err := c.checkAnonymousData(ctx, view, move); err != nil {
+		return err
 	}
 	users := move.Affected(c.state.MountedOn(view, move.Node, move.Volumes))
 	slices.SortStableFunc(users, func(a, b swarm.Task) int {
