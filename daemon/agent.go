@@ -137,6 +137,7 @@ func (d *daemon) runAgent(ctx context.Context, now membership) error {
 	builder := nodeagent.NewBuilder(containers, links, d.config.Log)
 	history := &usage.Recorder{Bounds: router.Bounds()}
 	luck := rand.Float64() // once: RenewAt is asked again and again
+	resources := &pressure.Monitor{Dir: d.config.DataDir}
 	agent := nodeagent.New(nodeagent.Config{
 		Node: now.node(), Dir: filepath.Join(d.config.DataDir, "agent"), Runtime: containers, Network: links, Router: routes, HTTP: http, Requests: requests, Keys: d.config.hostKeysDir(),
 		Dial:     now.dialManager,
@@ -155,7 +156,8 @@ func (d *daemon) runAgent(ctx context.Context, now membership) error {
 		Valid:      func() bool { return now.self.Valid(time.Now()) },
 		RenewAt:    func() time.Time { return now.self.RenewAt(time.Now(), luck) },
 		Removed:    d.removedBy,
-		Describe:   d.nodeDescriber(links, routes, floating, builder),
+		Describe:   d.nodeDescriber(links, routes, floating, builder, resources),
+		FullDisk:   resources.FullDisk,
 		Boot:       filepath.Join(d.config.RunDir, instanceFile),
 		Builder:    builder,
 		HostChecks: host,
@@ -207,9 +209,8 @@ func (d *daemon) runAgent(ctx context.Context, now membership) error {
 
 // nodeDescriber returns the function with which the agent describes this node to the managers.
 func (d *daemon) nodeDescriber(
-	links *network.Network, routes *router.Client, floating *floatingip.Client, builder *nodeagent.Builder,
+	links *network.Network, routes *router.Client, floating *floatingip.Client, builder *nodeagent.Builder, resources *pressure.Monitor,
 ) func() swarm.NodeDescription {
-	resources := &pressure.Monitor{Dir: d.config.DataDir}
 	return func() swarm.NodeDescription {
 		description := describe(links, d.config.Offer, d.config.Log)
 		now, _ := d.membership() // the machine may have another address by now

@@ -157,6 +157,7 @@ func (a *Agent) describe() swarm.NodeDescription {
 	description.FailingRoutes, description.HostFindings = a.routeHealth.Failing(), a.hostFindings()
 	description.Volumes, description.Restarting = a.volumeReport(), a.restarting.Load()
 	description.Halted, description.Health.ClockOffset = a.halted.Load(), a.link.clock.get()
+	description.Health.Largest = a.disk.reported()
 	a.identity.mu.Lock()
 	defer a.identity.mu.Unlock()
 	description.Instance = a.identity.instance

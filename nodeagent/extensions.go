@@ -78,6 +78,7 @@ type volumeCopies interface {
 	ReportVolumes() (swarm.VolumeReport, error)
 	volumesync.Volumes
 	StandbyDir() string
+	EachDataDir(visit func(kind swarm.DataKind, id swarm.VolumeID, dir string))
 	MeasureLineage(context.Context, swarm.TaskID) (int64, error)
 	RetireLineage(context.Context, swarm.TaskID) error
 	CheckUnused(context.Context, swarm.VolumeID) error

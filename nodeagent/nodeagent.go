@@ -50,6 +50,7 @@ type Config struct {
 	Nearby   func(ctx context.Context, cluster string, heard *wire.Discovered) error // optional: hears managers that announce themselves nearby, until ctx ends
 	Own      func() string                                                           // optional: the address of this machine's own manager, tried first; "" while there is none
 	Describe func() swarm.NodeDescription                                            // required: called every 10 s
+	FullDisk func() string                                                           // optional: a directory on a disk that is low on space or filling up, or ""
 	Papers   func() (role, issuer string)                                            // optional: what the node's certificate says
 	Renew    func(context.Context) error                                             // optional: gets the node a new certificate
 	Valid    func() bool                                                             // optional: whether the certificate is valid now; Renew is called in a session while it is
@@ -103,6 +104,7 @@ type Agent struct {
 	conflicts []network.Conflict // of the last Set
 
 	routeHealth *routehealth.Monitor
+	disk        diskUsage
 
 	leaseWanted chan struct{} // a task waits for its first lease
 	stopping    chan struct{} // the daemon is about to stop, see AnnounceRestart
@@ -167,6 +169,7 @@ func New(config Config) *Agent {
 		leaseWanted: make(chan struct{}, 1),
 		stopping:    make(chan struct{}, 1),
 	}
+	a.disk.cache = a.newSizeCache()
 	a.routeHealth = routehealth.New(extend[routehealth.Proxy](config.Router, nil), filepath.Join(config.Dir, "failing_routes.json"), a.Redescribe)
 	return a
 }
@@ -192,6 +195,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	group.Go(func() error { return a.watchOOMKills(ctx) })
 	group.Go(func() error { return a.keepVolumeStamps(ctx) })
 	group.Go(func() error { return a.runStandbyCleanup(ctx) })
+	group.Go(func() error { return a.watchFullDisk(ctx) })
 	group.Go(func() error { return a.keepSession(ctx) })
 	group.Go(func() error { return a.keepLeases(ctx) })
 	group.Go(func() error { return a.runDiscovery(ctx) })

@@ -108,6 +108,7 @@ func (a *Agent) handlers() []wire.Handler {
 	return []wire.Handler{
 		wire.StatsRPC.Handle(a.config.Runtime.Usage),
 		wire.PullRPC.Handle(a.pull),
+		wire.DiskRPC.Handle(a.serveDiskUsage),
 		wire.ImagesRPC.Handle(a.serveImages),
 		wire.TrafficRPC.Handle(a.trafficReports),
 		wire.ObserveRPC.Handle(a.routeHealth.Observe),

@@ -60,7 +60,7 @@ func (s *Server) status(ctx context.Context, _ *none) (*body[Status], error) {
 		place := standing.Place()
 		return answer(Status{Now: time.Now().UTC(), Sources: []Source{}, Problems: []Problem{}, Stacks: []Stack{}, Machine: &place})
 	}
-	return answer(statusOf(ctx, s.snapshot(ctx)))
+	return answer(statusOf(ctx, s.withFreeSpace(ctx, s.snapshot(ctx))))
 }
 
 // statusOf builds the overview that `gitswarm status` shows.

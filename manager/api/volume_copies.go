@@ -16,7 +16,7 @@ func (s *Server) listCopies(ctx context.Context, in *struct {
 	if in.Volume != "" {
 		id := s.volumeID(in.Volume)
 		warning := s.refreshTargets(ctx, id)
-		return &warned[[]status.VolumeCopy]{warning, s.snapshot(ctx).CopiesOf(id)}, nil
+		return &warned[[]status.VolumeCopy]{warning, s.withSizes(ctx, s.snapshot(ctx)).CopiesOf(id)}, nil
 	}
 	node, err := s.node(in.Node)
 	if err != nil {

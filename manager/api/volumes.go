@@ -112,8 +112,13 @@ func (s *Server) stopMove(ctx context.Context, in *struct{ Body volumeBody }) (*
 	return answer(Done{Text: fmt.Sprintf("canceled the move of volume %s; it stays on its node and its services %s", in.Body.Volume, services)})
 }
 
-func (s *Server) listVolumes(ctx context.Context, _ *none) (*body[[]Volume], error) {
+func (s *Server) listVolumes(ctx context.Context, in *struct {
+	Sizes bool `query:"sizes" doc:"ask the nodes for the sizes of the volumes"`
+}) (*body[[]Volume], error) {
 	snap := s.snapshot(ctx)
+	if in.Sizes {
+		snap = s.withSizes(ctx, snap)
+	}
 	return answer(append(snap.VolumesOf(), snap.UnrecordedVolumes()...))
 }
 

@@ -33,7 +33,7 @@ var (
 	codeDiskLow = define(Definition{
 		Code: "disk-low", Kind: "NODE", Severity: Warning,
 		Meaning: "The node is low on disk space.",
-		Remedy:  "Run `gitswarm image prune`, delete files or enlarge the disk.",
+		Remedy:  "Move or delete the data that the problem names. If it names none, run `gitswarm image prune`, delete files or enlarge the disk.",
 	})
 	codeTaskRejected = define(Definition{
 		Code: "task-rejected", Kind: "NODE", Severity: Warning,

@@ -82,7 +82,7 @@ func (s Snapshot) copiesWith(id swarm.VolumeID, backups []swarm.Backup) copies.L
 func (s Snapshot) dataState(id swarm.VolumeID, backups []swarm.Backup) copies.State {
 	return copies.State{
 		Now: s.Now, Cluster: s.cluster, Nodes: s.Nodes, Records: s.recordsOf(id), Backups: backups, Targets: s.BackupTargets,
-		Abandoned: s.abandoned,
+		Abandoned: s.abandoned, Disks: s.Disks,
 	}
 }
 

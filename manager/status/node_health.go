@@ -14,7 +14,7 @@ var (
 	codeDiskFilling = define(Definition{
 		Code: "disk-filling", Kind: "NODE", Severity: Warning,
 		Meaning: "At its current rate of growth, the node's data fills the disk within a day.",
-		Remedy:  "Find what is writing with `du`, and stop it or enlarge the disk.",
+		Remedy:  "Find what is writing with `gitswarm volume ls` or `du`, and stop it, move it or enlarge the disk.",
 	})
 	codeInodesLow = define(Definition{
 		Code: "inodes-low", Kind: "NODE", Severity: Warning,
@@ -55,7 +55,13 @@ func (s Snapshot) healthProblems() (found []Problem) {
 			found = append(found, Problem{Code: code, Subject: name, Node: name, Text: text, Command: command})
 		}
 		if code, text := diskProblem(node.Description); code != "" {
-			add(code, text, "gitswarm image prune --node "+name)
+			cause, command := s.diskAdvice(node)
+			if cause != "" {
+				text += ": " + cause
+			} else {
+				text += ". A full disk stops a manager and makes image pulls fail"
+			}
+			add(code, text, command)
 		}
 		if health.LowMemory {
 			add(codeMemoryLow, "is low on memory, so the kernel may kill containers", "gitswarm stats")
@@ -79,17 +85,16 @@ func (s Snapshot) healthProblems() (found []Problem) {
 
 // diskProblem reports a disk that is filling up, before that causes a deployment to fail.
 func diskProblem(node swarm.NodeDescription) (code Code, text string) {
-	const effect = ". A full disk stops a manager and makes image pulls fail"
 	forecast := "will be full within " + Ago(node.Health.DiskFullIn) + " at the current rate"
 	switch {
 	case node.Health.LowInodes:
-		return codeInodesLow, cmp.Or(node.LowSpace, "almost no inodes are free") + effect
+		return codeInodesLow, cmp.Or(node.LowSpace, "almost no inodes are free")
 	case node.LowSpace != "" && node.Health.DiskFullIn > 0:
-		return codeDiskLow, "is low on disk space: " + node.LowSpace + ", which " + forecast + effect
+		return codeDiskLow, "is low on disk space: " + node.LowSpace + ", which " + forecast
 	case node.LowSpace != "":
-		return codeDiskLow, "is low on disk space: " + node.LowSpace + effect
+		return codeDiskLow, "is low on disk space: " + node.LowSpace
 	case node.Health.DiskFullIn > 0:
-		return codeDiskFilling, "its disk " + forecast + effect
+		return codeDiskFilling, "its disk " + forecast
 	}
 	return "", ""
 }

@@ -53,6 +53,8 @@ type Snapshot struct {
 
 	Changes changelog.Reader // optional
 
+	Disks map[swarm.NodeID]swarm.DiskUsage // of the nodes that were asked, and responded
+
 	Controllers []FailingController // by name; only the leader knows them
 	Receivers   []FailingReceiver   // likewise
 

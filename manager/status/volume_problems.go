@@ -73,7 +73,7 @@ func (s Snapshot) UnrecordedVolumes() []Volume {
 			if disk.Stamp.UID != "" && !recorded[copyKey{disk.ID, node.ID}] {
 				found = append(found, Volume{
 					ID: s.shown(disk.ID), Node: string(node.ID), Hostname: s.Hostname(node.ID), Created: disk.Stamp.Created,
-					UID: disk.Stamp.UID, Generation: disk.Stamp.Generation, Unrecorded: true,
+					UID: disk.Stamp.UID, Generation: disk.Stamp.Generation, Unrecorded: true, Size: s.sizeOf(disk.ID, node.ID),
 				})
 			}
 		}

@@ -24,6 +24,8 @@ type Volume struct {
 	Services []string   `json:"services,omitempty" doc:"services that mount the volume; listed as STACK/SERVICE if they belong to another stack"`
 	Unused   bool       `json:"unused,omitempty" doc:"no Compose file or container refers to it, or it has moved to another node"`
 
+	Size *int64 `json:"size,omitempty" doc:"bytes on disk; only on request, and absent if its node is down or has not measured it yet"`
+
 	StoredAs string `json:"storedAs,omitempty" doc:"its first name, under which its files and backups are stored; present after a rename"`
 
 	Mounts string `json:"mounts,omitempty" doc:"backing network share or host directory; such a volume is not tied to a node"`
@@ -86,6 +88,14 @@ type VolumeMove struct {
 	Waiting  string     `json:"waiting,omitempty" doc:"the member of a quorum group that must serve before the services can stop"`
 }
 
+// sizeOf returns the size of a volume's directory on a node, or nil if it is unknown.
+func (s Snapshot) sizeOf(id swarm.VolumeID, node swarm.NodeID) *int64 {
+	if size, known := s.Disks[node].SizeOf(swarm.DataVolume, id); known {
+		return &size
+	}
+	return nil
+}
+
 // HasName reports whether name is the volume's current or first name.
 func (v Volume) HasName(name string) bool { return v.ID == name || name != "" && v.StoredAs == name }
 
@@ -114,6 +124,7 @@ func (s Snapshot) volumeOf(volume swarm.KeptVolume, references *ownership.Refere
 		UID: volume.Stamp.UID, Generation: volume.Stamp.Generation, Fault: string(volume.Fault),
 		Unused: !volume.Asked && len(references.ToCopy(volume)) == 0,
 	}
+	view.Size = s.sizeOf(volume.ID, volume.Node)
 	if view.ID != volume.ID.Shown() {
 		view.StoredAs = volume.ID.Shown()
 	}

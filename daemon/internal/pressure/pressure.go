@@ -37,6 +37,7 @@ type Monitor struct {
 	disks        [len(dirs)]disk
 	health       swarm.NodeHealth
 	lowSpace     string
+	worst        string // the directory that health and lowSpace are about
 }
 
 type sample struct {
@@ -54,6 +55,16 @@ func (m *Monitor) Health() (health swarm.NodeHealth, lowSpace string) {
 		m.observe(m.takeSample())
 	}
 	return m.health, m.lowSpace
+}
+
+// FullDisk returns a directory on the file system that Health last found low on space or filling up, or "".
+func (m *Monitor) FullDisk() string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.lowSpace == "" && m.health.DiskFullIn == 0 {
+		return ""
+	}
+	return m.worst
 }
 
 func (m *Monitor) observe(s sample) {
@@ -86,7 +97,8 @@ func (m *Monitor) observeDisks(s sample) {
 		}
 	}
 	d := &m.disks[worst]
-	m.health.LowInodes, m.health.DiskFullIn, m.lowSpace = d.lowInodes, d.forecast.within, d.warning(filepath.Join(m.Dir, dirs[worst]))
+	m.worst = filepath.Join(m.Dir, dirs[worst])
+	m.health.LowInodes, m.health.DiskFullIn, m.lowSpace = d.lowInodes, d.forecast.within, d.warning(m.worst)
 }
 
 func (m *Monitor) takeSample() sample {

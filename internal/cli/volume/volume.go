@@ -4,12 +4,14 @@ package volume
 
 import (
 	"fmt"
+	"net/url"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/util/bytesize"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -71,17 +73,27 @@ func formatIdentity(uid string, generation uint64) string {
 	return fmt.Sprintf("%.8s/%d", uid, generation)
 }
 
+func formatSize(size *int64) string {
+	if size == nil {
+		return "-"
+	}
+	return bytesize.Text(*size)
+}
+
 func listCommand(a *cli.App) *cobra.Command {
 	return a.ListFlags(&cobra.Command{
-		Use: "ls", Short: "List volumes and their nodes", Example: "  gitswarm volume ls", Args: cobra.NoArgs,
+		Use: "ls", Short: "List volumes with their nodes and sizes", Example: "  gitswarm volume ls", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			volumes := []status.Volume{}
-			return a.List(cmd, "/v1/volumes", &volumes, func(bool) {
+			if err := a.Get(cmd.Context(), "/v1/volumes", url.Values{"sizes": {"true"}}, &volumes); err != nil {
+				return err
+			}
+			return a.Show(&volumes, func(bool) {
 				now := time.Now()
-				list := a.Table("VOLUME", "NODE", "CREATED", "REPLICAS", "IDENTITY", "NEWEST COPY", "NOTE")
+				list := a.Table("VOLUME", "NODE", "CREATED", "REPLICAS", "IDENTITY", "SIZE", "NEWEST COPY", "NOTE")
 				for _, volume := range volumes {
 					list.Add(volume.ID, cli.OrDash(volume.Hostname), cli.Ago(now, volume.Created), cli.OrDash(replicasOf(volume)),
-						cli.OrDash(formatIdentity(volume.UID, volume.Generation)), newestCopy(volume, now), cli.OrDash(statusNote(volume, now)))
+						cli.OrDash(formatIdentity(volume.UID, volume.Generation)), formatSize(volume.Size), newestCopy(volume, now), cli.OrDash(statusNote(volume, now)))
 				}
 				list.Write(a.Stdout)
 				showAside(cmd.Context(), a, now)

@@ -133,6 +133,7 @@ type Users interface {
 // Streams queries the nodes.
 type Streams interface {
 	Images(context.Context, swarm.NodeID, swarm.ImageRequest) ([]swarm.NodeImage, error)
+	DiskUsage(context.Context, []swarm.Node) map[swarm.NodeID]swarm.DiskUsage
 	UsageHistories(context.Context, []swarm.Node, usage.Query) []usage.History
 	Follow(index uint64) bool // whether every node has applied the state at this Raft index
 }

@@ -143,6 +143,9 @@ func (Unsupported) Audit(context.Context, swarm.Event) error { return ErrUnsuppo
 func (Unsupported) Images(context.Context, swarm.NodeID, swarm.ImageRequest) ([]swarm.NodeImage, error) {
 	return nil, ErrUnsupported
 }
+func (Unsupported) DiskUsage(context.Context, []swarm.Node) map[swarm.NodeID]swarm.DiskUsage {
+	return nil
+}
 func (Unsupported) UsageHistories(_ context.Context, nodes []swarm.Node, _ usage.Query) []usage.History {
 	return make([]usage.History, len(nodes))
 }
