@@ -110,6 +110,9 @@ func (minimal) AsideCopies() ([]swarm.AsideCopy, error)                { return 
 func (minimal) WritableMounts(context.Context, swarm.TaskID) (map[string]string, error) {
 	return nil, nil
 }
+func (minimal) StrayData(context.Context, swarm.TaskID, []string) (swarm.StrayData, error) {
+	return swarm.StrayData{}, nil
+}
 func (minimal) Reload(context.Context, swarm.TaskID, []swarm.File, map[swarm.Digest][]byte, string) error {
 	return errUnsupported
 }

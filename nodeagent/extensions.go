@@ -32,6 +32,7 @@ type directoryStore interface {
 // containerHost watches containers, and keeps their data over reboots.
 type containerHost interface {
 	WritableMounts(context.Context, swarm.TaskID) (map[string]string, error)
+	StrayData(ctx context.Context, task swarm.TaskID, named []string) (swarm.StrayData, error)
 	HostOOMKills() int
 	OOMKills() map[swarm.TaskID]int
 	LogTroubles() map[swarm.TaskID]string

@@ -191,7 +191,7 @@ func leavesWorkTree(old, now swarm.Service, volume swarm.Mount) bool {
 }
 
 // Unkept lists the paths where a service's image declares that it keeps data, and where
-// only an anonymous volume holds it, which stays behind when a replica moves. A job has
+// only an anonymous volume holds it, which no copy of a volume includes. A job has
 // done its work when it ends.
 func Unkept(service swarm.Service) []string {
 	if service.Mode.Job() {
@@ -199,8 +199,7 @@ func Unkept(service swarm.Service) []string {
 	}
 	return slices.DeleteFunc(slices.Clone(service.Image.Volumes), func(dir string) bool {
 		cover := service.Task.StorageOf(dir)
-		inside := slices.ContainsFunc(service.Task.Mounts, func(m swarm.Mount) bool { return !m.Anonymous() && below(m.Target, dir) })
-		return inside || cover.File != nil || cover.Mount != nil && !cover.Mount.Anonymous()
+		return keepsDataBelow(service, dir) || cover.File != nil || cover.Mount != nil && !cover.Mount.Anonymous()
 	})
 }
 

@@ -176,6 +176,7 @@ func sanitized(s swarm.TaskStatus) swarm.TaskStatus {
 	if s.Cause != swarm.CauseContent && s.Cause != swarm.CauseEnvironment {
 		s.Cause = ""
 	}
+	s.Stray.Path = strings.ToValidUTF8(shorten.Prefix(s.Stray.Path, maxMessage), "?")
 	return swarm.TaskStatus{
 		State: s.State, Exit: s.Exit, Message: strings.ToValidUTF8(shorten.Prefix(s.Message, maxMessage), "?"),
 		Cause: s.Cause, Pulled: s.Pulled, OOM: s.OOM, OOMKills: s.OOMKills, Reloads: s.Reloads, Unready: s.Unready,
@@ -183,7 +184,7 @@ func sanitized(s swarm.TaskStatus) swarm.TaskStatus {
 
 		MissingDirectory: strings.ToValidUTF8(shorten.Prefix(s.MissingDirectory, maxMessage), "?"), EmptyMounts: s.EmptyMounts,
 
-		Incomplete: strings.ToValidUTF8(shorten.Prefix(s.Incomplete, maxMessage), "?"),
+		Incomplete: strings.ToValidUTF8(shorten.Prefix(s.Incomplete, maxMessage), "?"), Stray: s.Stray,
 	}
 }
 
@@ -198,7 +199,7 @@ func isNews(known, report swarm.TaskStatus) bool {
 	}
 	return report.State > known.State || report.Message != known.Message || report.Unready != known.Unready ||
 		report.Pulled != known.Pulled || report.Cause != known.Cause || report.Reloads > known.Reloads ||
-		report.OOMKills > known.OOMKills || report.Incomplete != known.Incomplete
+		report.OOMKills > known.OOMKills || report.Incomplete != known.Incomplete || report.Stray != known.Stray
 }
 
 // reportedStatus returns what is stored of an agent's report about a task.

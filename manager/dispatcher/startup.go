@@ -26,7 +26,7 @@ func awaitedServices(stack *swarm.Stack) map[string]bool {
 // A first start is followed in the directories that the image declares with VOLUME. Any other mount
 // counts only if the service is awaited, which suggests a database rather than an application with uploads.
 func startupOf(service *swarm.Service, awaited bool) swarm.Startup {
-	startup := swarm.Startup{Awaited: awaited}
+	startup := swarm.Startup{Awaited: awaited, Protected: service.Standby != nil || service.Backup != nil && !service.Backup.Dumps()}
 	for _, dir := range service.Image.Volumes {
 		alone := swarm.Service{Image: service.Image}
 		alone.Image.Volumes = []string{dir}

@@ -75,13 +75,15 @@ func (p *protected) checkFailover() DataCheck {
 	if f.By != "" {
 		how = "at the request of " + f.By
 	}
-	lost := "no"
-	if f.Loss > 0 {
-		lost = "up to " + atMost(f.Loss) + " of"
+	lost := "no writes were lost"
+	if data := p.strayData(f.From); data.Path != "" {
+		lost = "ALL data in " + data.Path + " was lost, because it was outside the volume"
+	} else if f.Loss > 0 {
+		lost = "up to " + atMost(f.Loss) + " of writes were lost"
 	}
 	return DataCheck{
 		Event: swarm.NewsFailover, Instance: f.At.UTC().Format(time.RFC3339), Command: "gitswarm volume inspect " + p.shown(p.id),
-		Text: fmt.Sprintf("failed over from %s to %s %s ago %s; %s writes were lost",
+		Text: fmt.Sprintf("failed over from %s to %s %s ago %s; %s",
 			p.Hostname(f.From), p.Hostname(f.To), p.age(f.At), how, lost),
 	}
 }

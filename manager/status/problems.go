@@ -98,6 +98,7 @@ func (s Snapshot) problems(stacks []Stack) []Problem {
 		s.constraintProblems(),
 		s.anonymousMoveProblems(),
 		s.dataProblems(),
+		s.strayDataProblems(),
 		s.recoveryProblems(),
 		s.cronProblems(),
 		s.writerProblems(false),

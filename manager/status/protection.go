@@ -26,6 +26,8 @@ type Protection struct {
 	DrillSkipped  string     `json:"drillSkipped,omitempty" doc:"why the automatic drill that was due last gave no result"`
 	Restore       *Restore   `json:"restore,omitempty" doc:"restore that is in progress, or that failed and has not been superseded"`
 	Problems      []string   `json:"problems,omitempty" doc:"names of the notification events that currently apply, such as backup-overdue"`
+
+	DataOutside string `json:"dataOutside,omitempty" doc:"path at which its service keeps its data while the volume is empty; copies of the volume's files then do not count"`
 }
 
 // Copy is a copy of a volume from which its services can start.
@@ -192,6 +194,7 @@ func (p *protected) view() Protection {
 		ownStandby := c.Kind == copies.Standby && c.Record.Node == p.volume.Node
 		return ownStandby || c.Kind == copies.Backup && view.Backup != nil && c.ID == view.Backup.ID
 	}))
+	p.discountEmptyCopies(&view)
 	view.Verified, view.DrillSkipped = optionalTime(p.lastRestored(p.id)), p.stack.Drills[p.id].Skipped
 	view.NeverRestored = view.Verified == nil && len(backups) > 0
 	if restore, ok := p.openRestore(); ok {
@@ -228,7 +231,7 @@ func (s Snapshot) lastRestored(id swarm.VolumeID) time.Time {
 // replicas have copies elsewhere.
 func (s Snapshot) protectionOfCopy(v swarm.KeptVolume) *Protection {
 	view := s.protectionOfVolume(v.ID, v.Asked)
-	if view == nil || v.Slots == "" || !slices.ContainsFunc(s.recordsOf(v.ID), func(other swarm.KeptVolume) bool {
+	if view == nil || view.DataOutside != "" || v.Slots == "" || !slices.ContainsFunc(s.recordsOf(v.ID), func(other swarm.KeptVolume) bool {
 		return other.Node != v.Node && other.Current() && other.Slots != ""
 	}) {
 		return view

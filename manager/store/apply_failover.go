@@ -12,6 +12,8 @@ import (
 type CompleteFailover struct {
 	Loss   time.Duration  `cbor:"1,keyasint,omitempty"` // see swarm.Failover
 	Desire []swarm.Desire `cbor:"2,keyasint,omitempty"` // stops the tasks on the old node, and excuses those that gave up
+
+	Outside string `cbor:"3,keyasint,omitempty" json:",omitempty"` // path of a service's main data, if that was in none of the volumes
 }
 
 // checkFailover returns ErrStale unless the volumes' own data is unavailable and their copies on a
@@ -82,11 +84,13 @@ func (ch *change) completeFailover(volumes []swarm.KeptVolume, c CompleteFailove
 		if _, known := get[swarm.Node](ch.txn, tableNodes, string(old.Node)); !known {
 			remove(ch.txn, tableVolumes, old) // a removed node confirms nothing
 		}
-		lost := "no"
-		if c.Loss > 0 {
-			lost = fmt.Sprintf("up to %s of", (c.Loss + time.Second - 1).Truncate(time.Second))
+		lost := "no writes were lost"
+		if c.Outside != "" {
+			lost = "ALL data in " + c.Outside + " was lost, because it was outside the volume"
+		} else if c.Loss > 0 {
+			lost = fmt.Sprintf("up to %s of writes were lost", (c.Loss + time.Second - 1).Truncate(time.Second))
 		}
-		ch.volumeEvent(old.ID, to, fmt.Sprintf("failed over from %s to %s; %s writes were lost", ch.hostname(old.Node), ch.hostname(to), lost))
+		ch.volumeEvent(old.ID, to, fmt.Sprintf("failed over from %s to %s; %s", ch.hostname(old.Node), ch.hostname(to), lost))
 	}
 	for _, desire := range c.Desire {
 		ch.desire(desire)

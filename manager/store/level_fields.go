@@ -410,6 +410,7 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.Desire]("LineageMove"): swarm.ChangeLevel,
 		fieldOf[swarm.TaskStatus]("Stray"):   swarm.ChangeLevel,
 		fieldOf[swarm.NodeHealth]("Largest"): swarm.ChangeLevel,
+		fieldOf[CompleteFailover]("Outside"): swarm.ChangeLevel,
 
 		fieldOf[swarm.AssignedService]("Preview"): previewenv.Level,
 

@@ -61,6 +61,8 @@ type Observed struct {
 
 	MissingDirectory string // see swarm.TaskStatus
 	EmptyMounts      uint64 // likewise
+
+	Stray *swarm.StrayData // nil while the last report stands
 }
 
 // Refusal is why a task could not be prepared or started.

@@ -25,6 +25,7 @@ func Status(want *swarm.AssignedTask, seen Observed) swarm.TaskStatus {
 	if status.EmptyMounts = seen.EmptyMounts; status.State == swarm.TaskPreparing && seen.MissingDirectory != "" {
 		status.MissingDirectory, status.Message = seen.MissingDirectory, seen.Awaits
 	}
+	status.Stray = *cmp.Or(seen.Stray, &seen.Last.Stray) // it outlasts the container, as an anonymous volume does
 	status.Reloads = seen.Last.Reloads
 	if status.State == swarm.TaskHealthy {
 		status.Reloads = seen.Reload

@@ -126,6 +126,9 @@ func protectionNote(volume status.Volume, now time.Time) string {
 		if r := p.Restore; r != nil && r.Phase != swarm.RestoreFailed.String() {
 			return fmt.Sprintf("restoring %s: %s", restoredFrom(*r), r.Step)
 		}
+		if p.DataOutside != "" {
+			notes = append(notes, "is empty: its service keeps its data in "+p.DataOutside)
+		}
 		if len(p.Problems) > 0 {
 			notes = append(notes, strings.Join(p.Problems, ", ")+"; see gitswarm status")
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/manager/internal/leases"
 	"github.com/gitswarm/gitswarm/manager/internal/revive"
+	"github.com/gitswarm/gitswarm/manager/internal/unprotected"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -28,6 +29,7 @@ type Plan struct {
 	Complete   bool      // the copy was taken after the writers had stopped
 	Switchover bool      // the volumes are intact and their node is up, so they move without loss
 	Risks      []string  // each prevents an automatic failover; a user may accept them
+	Outside    string    // path of a service's main data, if the copy lacks it
 }
 
 // Lossless reports whether the failover is known to keep every write.
@@ -49,6 +51,10 @@ func (c *Controller) Plan(ctx context.Context, g Group) (plan Plan, err error) {
 	plan.Complete = c.complete(view, g) && !plan.Taken.Before(g.taken())
 	for _, v := range g.Volumes {
 		plan.Risks = append(plan.Risks, dataRisks(view, v)...)
+	}
+	if service, path := g.dataOutside(view); path != "" {
+		plan.Outside = path
+		plan.Risks = append(plan.Risks, fmt.Sprintf("ALL data of %s in %s would be lost, because it is outside the volume and not in the copy", service, path))
 	}
 	for _, task := range c.unfenced(ctx, view, g) {
 		plan.Risks = append(plan.Risks, fmt.Sprintf("%s/%s holds no lease, so it may still be running on %s and accepting writes",
@@ -85,6 +91,16 @@ func dataRisks(view *store.View, v swarm.KeptVolume) (risks []string) {
 		risks = append(risks, hostname(view, found.Node)+" has the files of volume "+name+", which are newer than the copy")
 	}
 	return risks
+}
+
+// dataOutside returns a service whose main data is in none of the group's volumes, and the path of that data.
+func (g Group) dataOutside(view *store.View) (swarm.ServiceID, string) {
+	for _, service := range g.Services {
+		if data := unprotected.Data(view.Tasks(service.Stack), service.ID(), g.Node); data.IsMainData() {
+			return service.ID(), data.Path
+		}
+	}
+	return "", ""
 }
 
 // hasUnrecordedSuccessor reports whether the disks show a later generation of a volume than its
@@ -307,6 +323,10 @@ func (c *Controller) promote(ctx context.Context, g Group, m *memory, lastWrite 
 	if !unfenced && c.complete(view, g) && !taken.Before(g.taken()) {
 		loss = 0
 	}
+	_, outside := g.dataOutside(view)
+	if outside != "" {
+		loss = max(loss, c.Store.Now().Sub(g.Volumes[0].Created))
+	}
 	if automatic && loss > g.Policy.MaxDataLoss {
 		m.refused = refusalFor(view, g)
 		return finalError{errors.New(tooMuchLoss(loss, g.Policy))}
@@ -315,7 +335,7 @@ func (c *Controller) promote(ctx context.Context, g Group, m *memory, lastWrite 
 		return err
 	}
 
-	complete := store.CompleteFailover{Loss: loss}
+	complete := store.CompleteFailover{Loss: loss, Outside: outside}
 	for _, task := range c.Users(view, g.Node, g.IDs()) {
 		complete.Desire = append(complete.Desire, swarm.Desire{Task: task.ID, Desired: swarm.DesiredStop, Excused: stopReason})
 	}

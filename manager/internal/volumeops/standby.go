@@ -155,6 +155,10 @@ func (c *Controller) describeFailover(view *store.View, g standby.Group, plan st
 		described.Text = fmt.Sprintf("%s is up, so no data is lost: the services of %s stop briefly and start on %s.", from, names, to)
 		return described
 	}
+	if plan.Outside != "" {
+		described.Text = fmt.Sprintf("The services of %s start on %s WITHOUT their data in %s, which is only on %s.", names, to, plan.Outside, from)
+		return described
+	}
 	if plan.Complete {
 		described.Text = fmt.Sprintf("The services of %s start on %s, from the standby copy.\n"+
 			"The copy is complete: it was taken after they had stopped on %s.", names, to, from)
