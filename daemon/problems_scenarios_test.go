@@ -240,7 +240,18 @@ var problemScenarios = map[status.Code]problemScenario{
 	}, cronSucceeds},
 
 	// Data.
-	"data-incomplete":    always(func(c *problemCluster) { c.task(0).Status.Incomplete = "/data" }),
+	"data-incomplete": always(func(c *problemCluster) { c.task(0).Status.Incomplete = "/data" }),
+	"anonymous-volume-moving": always(func(c *problemCluster) {
+		c.addTask("web", 1, "w1", swarm.TaskPrepared, time.Hour).LineageMove = &swarm.LineageMove{From: "w2", Size: 1 << 30}
+	}),
+	"data-unprotected": always(func(c *problemCluster) {
+		c.keepStandby(0)
+		c.task(0).Status.Stray = swarm.StrayData{Path: "/var/lib/db", Database: true}
+	}),
+	"data-outside-volumes": always(func(c *problemCluster) {
+		c.keepStandby(0)
+		c.task(0).Status.Stray = swarm.StrayData{Path: "/scratch"}
+	}),
 	"volume-faulty":      always(func(c *problemCluster) { c.Volumes[0].Fault = swarm.VolumeMissing }),
 	"volume-unavailable": always(func(c *problemCluster) { c.Volumes[0].Node = "removed" }),
 	"volume-misplaced":   always(func(c *problemCluster) { c.db().Constraints = []string{"node.hostname==w2"} }),

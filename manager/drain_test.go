@@ -33,6 +33,7 @@ func siteWithAnonymousData(t *testing.T, level int) *site {
 	s := newSite(t)
 	s.image("1")
 	s.join("w1")
+	s.set("n1", "", func(n *swarm.Node) { n.Description.Level = swarm.Level })
 	s.set("w1", "", func(n *swarm.Node) { n.Description.Level = level })
 	must(t, s.manager.SetAvailability(t.Context(), "n1", swarm.NodePaused, "ana"))
 	s.push(map[string]string{"shop/compose.yaml": anonymousData, "blog/compose.yaml": web("1", "    volumes: [/tmp, /app/node_modules]\n")})
@@ -83,8 +84,8 @@ func TestPlainDrainReleasesReplicasThatWaitForAnonymousData(t *testing.T) {
 	s := siteWithAnonymousData(t, swarm.Level)
 	must(t, s.manager.DrainKeepingVolumes(t.Context(), "w1", "ana"))
 	s.bothWait("`gitswarm node drain w1`")
-	if lost := s.manager.LeftBehind(t.Context(), "w1", s.manager.MustStop(t.Context(), "w1")); len(lost) != 2 {
-		t.Errorf("the drain would lose %q, want the data of both replicas", lost)
+	if moved, stuck := s.manager.AnonymousVolumesOn(t.Context(), "w1"); len(moved) != 2 || len(stuck) > 0 {
+		t.Errorf("the drain would move %q and leave %q, want it to move the data of both replicas", moved, stuck)
 	}
 	s.drain("w1")
 	s.bothRunOn("n1")
@@ -104,12 +105,17 @@ func TestNodeRemovalReleasesReplicasThatWaitForAnonymousData(t *testing.T) {
 	s.bothRunOn("n1")
 }
 
-func TestReplicaDoesNotWaitForANodeTooOldToKeepAnonymousData(t *testing.T) {
-	s := siteWithAnonymousData(t, swarm.ComposeLevel-1)
-	if lost := s.manager.LeftBehind(t.Context(), "w1", s.manager.PlanKeptVolumes(t.Context(), "w1", nil)); len(lost) != 2 {
-		t.Errorf("the drain would lose %q, want the data of both replicas", lost)
+func TestReplicaStaysOnANodeTooOldToHandOverItsAnonymousData(t *testing.T) {
+	s := siteWithAnonymousData(t, swarm.ChangeLevel-1)
+	if _, stuck := s.manager.AnonymousVolumesOn(t.Context(), "w1"); len(stuck) != 2 {
+		t.Errorf("the drain would leave %q, want the data of both replicas", stuck)
 	}
-	must(t, s.manager.DrainKeepingVolumes(t.Context(), "w1", "ana"))
+	s.drain("w1")
+	s.until("a new task waits for the upgrade", func(v *store.View) bool {
+		return slices.ContainsFunc(v.Tasks("shop"), func(t swarm.Task) bool { return strings.Contains(t.Status.Message, "cluster upgrade") })
+	})
+	s.bothRunOn("w1")
+	s.set("w1", "", func(n *swarm.Node) { n.Description.Level = swarm.Level })
 	s.bothRunOn("n1")
 }
 

@@ -213,7 +213,7 @@ func obedient(task swarm.Task) swarm.TaskState {
 	switch {
 	case task.Desired >= swarm.DesiredStop:
 		return swarm.TaskStopped
-	case task.Desired >= swarm.DesiredRun:
+	case task.Desired >= swarm.DesiredRun && !task.AwaitsLineage():
 		return swarm.TaskHealthy
 	}
 	return swarm.TaskPrepared

@@ -31,11 +31,6 @@ func TestDrainListsBindMountsLeftBehind(t *testing.T) {
 	if want := []string{"shop/db.1: /srv/pg"}; !slices.Equal(got, want) {
 		t.Errorf("LeftBehind() = %q, want %q", got, want)
 	}
-	stack.Services[2].Image.Volumes = []string{"/tmp", "/data"}
-	if got := LeftBehind(d.store.View(), "n1", nil, read); !slices.Contains(got, "shop/web.1: /data (anonymous volume, whose data is lost)") {
-		t.Errorf("LeftBehind() = %q, want the anonymous volume of web", got)
-	}
-	stack.Services[2].Image.Volumes = nil
 	if got := LeftBehind(d.store.View(), "n1", []string{"shop/db.1: no other node meets its requirements"}, read); len(got) > 0 {
 		t.Errorf("LeftBehind() = %q for a replica that stops, want none", got)
 	}

@@ -43,6 +43,7 @@ func (s Snapshot) lineageWait(task swarm.Task) string {
 
 // lineageWaits describes the replicas that still need a node's anonymous volumes in order to leave it.
 func (s Snapshot) lineageWaits(node swarm.NodeID) (waits []string) {
+	drained := s.node(node).Availability == swarm.NodeDrained
 	for _, record := range s.Stacks {
 		tasks := s.Tasks[record.Name]
 		for _, task := range tasks {
@@ -54,7 +55,7 @@ func (s Snapshot) lineageWaits(node swarm.NodeID) (waits []string) {
 			switch {
 			case task.AwaitsLineage():
 				waits = append(waits, name+" "+s.lineageWait(task))
-			case task.Status.State == swarm.TaskRejected && !followed && !record.IsStopped():
+			case task.Status.State == swarm.TaskRejected && drained && !followed && !record.IsStopped():
 				waits = append(waits, name+" waits for another attempt to move: "+task.Status.Message)
 			}
 		}

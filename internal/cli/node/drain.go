@@ -181,7 +181,7 @@ func confirmDrain(ctx context.Context, a *cli.App, nodes []string, query url.Val
 		warn("moves these volumes, and stops their services briefly", node.Moves)
 		warn("moves the anonymous volumes of these replicas, and stops them briefly", anonymous)
 		warn("stops these replicas, which cannot run on another node, until "+name+" is back in service", node.MustStop)
-		warn("has to wait for jobs or quorum groups", node.Waits)
+		warn("has to wait for jobs, quorum groups or copies", node.Waits)
 		warn("leaves the data of these replicas on "+name, node.LeftBehind)
 	}
 	if harmed > 0 && !yes && a.Interactive() && !a.Confirm("Drain anyway?") {
