@@ -238,19 +238,19 @@ func (p *placedSet) hasVolumeOn(replica placedReplica, node *swarm.Node) bool {
 }
 
 // commandFor returns the command that makes a move, and what the user should know first. There is no command
-// for data outside of named volumes.
+// for data in host directories.
 func (p *placedSet) commandFor(m move) (command, note string) {
 	name := swarm.SlotName(m.service.Name, m.Slot)
 	_, anonymous := m.service.AnonymousData()
 	switch {
 	case spread.Stateless(m.service):
 		return "gitswarm stack rebalance " + string(p.stack), ""
-	case anonymous || m.service.WritesFolders():
-		if note = "A move leaves data outside of named volumes behind"; p.hasVolumeHere(m.placedReplica) {
+	case m.service.WritesFolders():
+		if note = "A move leaves data in host directories behind"; p.hasVolumeHere(m.placedReplica) {
 			break
 		}
 		return "", "No command can move " + name + " with its data; keep the data in a named volume"
-	case !p.hasVolumeHere(m.placedReplica): // its volumes are network shares
+	case !anonymous && !p.hasVolumeHere(m.placedReplica): // its volumes are network shares
 		return "gitswarm restart " + string(m.Service), ""
 	}
 	sibling := func(r placedReplica) bool { return r.Service == m.Service && r.Slot != m.Slot && r.node == m.node }

@@ -92,6 +92,9 @@ type Volumes interface {
 	// MoveSlot starts moving a volume, or one replica's data if slot is not 0, and returns all volumes that
 	// move together. from may be empty if only one node has the volume.
 	MoveSlot(ctx context.Context, volume swarm.VolumeID, slot int, from, to swarm.NodeID, by string) ([]swarm.VolumeID, error)
+	// MoveReplica starts moving a replica that has only anonymous volumes.
+	MoveReplica(ctx context.Context, replica swarm.Replica, to swarm.NodeID, by string) error
+	StopReplicaMove(ctx context.Context, replica swarm.Replica, by string) error
 	StopMoveFrom(ctx context.Context, volume swarm.VolumeID, node swarm.NodeID, by string) error
 	SyncVolume(ctx context.Context, volume swarm.VolumeID, node swarm.NodeID) (swarm.StandbyCopy, error)
 	FailOverVolume(ctx context.Context, volume swarm.VolumeID, node swarm.NodeID, options control.FailoverOptions, by string) (control.FailoverPlan, error)

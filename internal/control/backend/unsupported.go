@@ -87,6 +87,12 @@ func (Unsupported) AbandonCopies(context.Context, swarm.VolumeID, swarm.SlotSet,
 func (Unsupported) PurgeVolume(context.Context, swarm.VolumeID, swarm.NodeID, string) error {
 	return ErrUnsupported
 }
+func (Unsupported) MoveReplica(context.Context, swarm.Replica, swarm.NodeID, string) error {
+	return ErrUnsupported
+}
+func (Unsupported) StopReplicaMove(context.Context, swarm.Replica, string) error {
+	return ErrUnsupported
+}
 func (Unsupported) MoveSlot(context.Context, swarm.VolumeID, int, swarm.NodeID, swarm.NodeID, string) ([]swarm.VolumeID, error) {
 	return nil, ErrUnsupported
 }
