@@ -114,6 +114,8 @@ const (
 	PutBack      BackupTask = "put back"  // replace the volume's contents with those set aside
 	ForgetAside  BackupTask = "forget"    // delete the contents that were set aside
 
+	PackInUse BackupTask = "pack in use" // stream an archive of the volume although containers mount it
+
 	MeasureBackups BackupTask = "measure"        // report the bytes that backups may still use, as VolumeFrame.Free
 	StoreManifest  BackupTask = "store manifest" // store BackupRequest.Manifest with a backup file
 	ReadManifests  BackupTask = "read manifests" // stream the names and manifests of all backup files, one per line

@@ -120,6 +120,7 @@ type Staging struct {
 	Set          string     `cbor:"60,keyasint,omitempty" json:",omitempty"` // shared by the restores of a stack, which switch together or not at all
 	Clients      ServiceSet `cbor:"61,keyasint,omitempty" json:",omitempty"` // these stop for the switch, and get a RestoreMark
 	SkipPreStart bool       `cbor:"62,keyasint,omitempty" json:",omitempty"` // see RestoreMark
+	Preview      string     `cbor:"63,keyasint,omitempty" json:",omitempty"` // StackRecord.LogKey of the preview that it fills, with which the previous data goes
 
 	Open bool `cbor:"40,keyasint,omitempty" json:",omitempty"` // with Drill: a user runs a command in the staged copy, and no result is recorded
 }
@@ -132,6 +133,8 @@ const (
 	RestoreCanceled    RestoreFailure = "canceled"
 	RestoreInterrupted RestoreFailure = "interrupted" // by a leader change or the loss of Restore.To
 	RestoreNotNeeded   RestoreFailure = "not-needed"  // see Staging.OnlyIfLost
+
+	RestoreWithSet RestoreFailure = "with-stack" // another restore of its Staging.Set has failed
 
 	// RestoreInconclusive ends an automatic drill whose service may have failed for lack of a network.
 	RestoreInconclusive RestoreFailure = "inconclusive"

@@ -99,8 +99,6 @@ type VolumeRequest struct {
 	Volume  VolumeID `cbor:"1,keyasint,omitempty"`
 	Measure bool     `cbor:"2,keyasint,omitempty"` // only report the volume's size and the node's free space
 	Take    bool     `cbor:"3,keyasint,omitempty"` // receive the volume from another node
-
-	InUse bool `cbor:"6,keyasint,omitempty"` // send the volume although containers mount it
 }
 
 // VolumeFrame is one chunk of a volume transfer between nodes.

@@ -60,6 +60,6 @@ type RestoredVolume struct {
 	Node     string     `json:"node,omitempty" doc:"hostname of the node that the volume is restored to"`
 	Source   string     `json:"source" doc:"volume that the copy belongs to"`
 	Copy     string     `json:"copy,omitempty" doc:"ID of the copy; absent if a backup has yet to be taken"`
-	Kind     string     `json:"kind,omitempty" enum:"backup,aside"`
+	Kind     string     `json:"kind,omitempty" doc:"kind of the copy, such as backup or aside"`
 	Taken    *time.Time `json:"taken,omitempty" doc:"time of the copy's data"`
 }

@@ -44,7 +44,7 @@ func (s *Server) setStopped(ctx context.Context, name string, stopped bool, text
 	}
 	record, _ := s.View().Stack(stack)
 	switch {
-	case stopped && record.IsStopped():
+	case stopped && record.IsStopped() && record.Stop.Restore == "":
 		text = name + " is already stopped"
 	case !stopped && !record.IsStopped() && !record.IsIdle():
 		text = name + " is not stopped"

@@ -22,7 +22,7 @@ func (ch *change) putRestore(next swarm.Restore) error {
 		return fmt.Errorf("put restore %s of volume %s: already at or past this phase: %w", next.ID, next.Volume, ErrStale)
 	}
 	if !exists {
-		if ch.restoring(next.Volume) {
+		if running, restoring := ch.view().Restoring(next.Volume); restoring && !running.SameSet(next) {
 			return fmt.Errorf("put restore %s of volume %s: another restore is in progress: %w", next.ID, next.Volume, ErrStale)
 		}
 		if v, _ := get[swarm.KeptVolume](ch.txn, tableVolumes, volumeKey(next.Volume, next.Node)); v.Moving() {
@@ -34,6 +34,9 @@ func (ch *change) putRestore(next swarm.Restore) error {
 			if err := ch.beginStaged(next); err != nil {
 				return err
 			}
+		}
+		if next.Staging.Set != "" {
+			return ch.putMember(old, next)
 		}
 		return ch.putStaged(old, next)
 	}

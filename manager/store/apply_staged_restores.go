@@ -51,6 +51,7 @@ func (ch *change) putStaged(old, next swarm.Restore) error {
 		}
 		return nil
 	}
+	ch.markClients(next)
 	switch next.Phase {
 	case swarm.RestoreHolding:
 		ch.holdCopies(next, true)
@@ -107,7 +108,7 @@ func (ch *change) dataAvailable(r swarm.Restore) bool {
 
 // holdCopies locks or unlocks the copies that a restore replaces.
 func (ch *change) holdCopies(r swarm.Restore, held bool) {
-	archiving := func(b swarm.Backup) bool { return b.Files && b.Ended.IsZero() } // such a backup releases the volume itself
+	archiving := func(b swarm.Backup) bool { return b.Files && !b.Temporary && b.Ended.IsZero() } // such a backup releases the volume itself
 	if !held && slices.ContainsFunc(list[swarm.Backup](ch.txn, tableBackups, byIDPrefix, backupKey(r.Volume, "")), archiving) {
 		return
 	}

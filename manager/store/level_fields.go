@@ -389,6 +389,7 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.Staging]("Set"):           swarm.ChangeLevel,
 		fieldOf[swarm.Staging]("Clients"):       swarm.ChangeLevel,
 		fieldOf[swarm.Staging]("SkipPreStart"):  swarm.ChangeLevel,
+		fieldOf[swarm.Staging]("Preview"):       swarm.ChangeLevel,
 		fieldOf[swarm.StackStop]("Restore"):     swarm.ChangeLevel,
 		fieldOf[swarm.StackRecord]("Restored"):  swarm.ChangeLevel,
 		fieldOf[swarm.CompletedStep]("Restore"): swarm.ChangeLevel,
