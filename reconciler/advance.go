@@ -26,6 +26,7 @@ func Advance(view View, now time.Time) swarm.Decision {
 	}
 
 	s.collectSteps()
+	s.halt()
 	switch {
 	case view.Record.IsStopped():
 		s.stopAll()

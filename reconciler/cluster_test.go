@@ -19,6 +19,8 @@ var epoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 // agents answer as their images say, and its clock jumps from one event to the
 // next. It prints all that happens.
 type cluster struct {
+	halted []string // View.Halted
+
 	recovery swarm.SiteRecovery
 
 	now       time.Time
@@ -107,13 +109,17 @@ func (c *cluster) view() View {
 		Obstacles: c.obstacles, Lent: c.lent, Chance: uint64(c.steps), Load: maps.Clone(c.others), History: c.history,
 		Crowded: c.crowded(), Specs: c.specs, Recovery: c.recovery, LockHolders: c.lockHolders,
 		Traffic: c.traffic, Unreachable: c.silent, Settings: swarm.ClusterSettings{RollbackOnErrors: !c.upgraded},
-		Responses: c.responses,
+		Responses: c.responses, Halted: c.halted,
 	}
 	if c.record.Removing {
 		view.Accepted = nil
 	}
 	for _, id := range slices.Sorted(maps.Keys(c.tasks)) {
 		t := *c.tasks[id]
+		if t.IsPreStart() {
+			view.PreStart = append(view.PreStart, t)
+			continue
+		}
 		view.Tasks = append(view.Tasks, t)
 		if t.Status.State.Live() && t.Desired <= swarm.DesiredRun {
 			view.Load[t.Node]++

@@ -42,7 +42,8 @@ func (s *changes) create(st *replica, g target, notBefore time.Time) {
 
 	first := s.startsFirst(st, g) && t.NoRoom == ""
 	crowded := st.any(func(t *task) bool { return t.live() && (!first || !t.holding()) })
-	if !crowded && s.pendingStep(st, g.def, &t) == nil && !s.mayOverlapWriter(st, g, t.Node) && !s.now.Before(notBefore) {
+	migrated := s.pendingStep(st, g.def, &t) == nil && !s.awaitsMigration(st.service)
+	if !crowded && migrated && !s.mayOverlapWriter(st, g, t.Node) && !s.now.Before(notBefore) {
 		t.Desired, t.Touched = swarm.DesiredRun, s.now
 		if t.Rollout != 0 {
 			s.touch()

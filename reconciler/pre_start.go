@@ -79,7 +79,11 @@ func (s *situation) stepDone(st *replica, def, step *swarm.Service, t *swarm.Tas
 	takesOver := t.Lineage != "" && st.any(func(earlier *task) bool {
 		return earlier.Spec == def.Spec && earlier.began() && cmp.Or(earlier.Lineage, earlier.ID) == t.Lineage
 	})
-	return last.Status.State == swarm.TaskComplete && last.Run.Of == def.Spec && last.Node == t.Node &&
+	succeeded := last.Status.State == swarm.TaskComplete
+	if s.predatesRestore(last) {
+		succeeded = s.markOf(def.Name).SkipPreStart
+	}
+	return succeeded && last.Run.Of == def.Spec && last.Node == t.Node &&
 		(len(def.AnonymousVolumes()) == 0 || last.Run.Before == t.ID || takesOver)
 }
 
@@ -133,7 +137,7 @@ func (s *situation) activeRun(st *replica, def, step *swarm.Service) *task {
 func (s *situation) nextAttempt(st *replica, def, step *swarm.Service) (at time.Time) {
 	wait := firstBackoff
 	for _, t := range s.runsOf(st, step) {
-		if t.Run.Of == def.Spec && t.stepFailed() && !endedBefore(t, s.rollout.Began) {
+		if t.Run.Of == def.Spec && t.stepFailed() && !endedBefore(t, s.rollout.Began) && !s.predatesRestore(t) {
 			at, wait = t.Status.Since.Add(s.limitBackoff(t, wait)), min(2*wait, lastBackoff)
 		}
 	}
@@ -225,7 +229,7 @@ func (s *judgement) failedStep(st *replica) *failure {
 		return nil
 	}
 	for _, t := range slices.Backward(s.runsOf(st, step)) {
-		if t.Run.Of == sv.want.Spec && t.stepFailed() && !endedBefore(t, s.rollout.Began) {
+		if t.Run.Of == sv.want.Spec && t.stepFailed() && !endedBefore(t, s.rollout.Began) && !s.predatesRestore(t) {
 			return &failure{replica: st, at: t.Status.Since, why: step.Name + " failed: " + t.stepOutcome(), environment: t.environment()}
 		}
 	}

@@ -21,11 +21,17 @@ func (t *task) stepOutcome() string { return cmp.Or(t.Excused, reason(t)) }
 
 // completed reports whether a step that runs once per service has succeeded for this definition.
 func (s *situation) completed(def, step *swarm.Service) bool {
-	return slices.Contains(s.rollout.Completed, swarm.CompletedStep{Step: step.Name, For: def.Spec})
+	return slices.ContainsFunc(s.rollout.Completed, func(done swarm.CompletedStep) bool {
+		return done.Step == step.Name && done.For == def.Spec && s.ranOnRestoredData(def, done)
+	})
 }
 
+// complete records that a step has succeeded on the current data.
 func (s *situation) complete(step string, spec swarm.Digest) {
-	if done := (swarm.CompletedStep{Step: step, For: spec}); !slices.Contains(s.rollout.Completed, done) {
+	done := swarm.CompletedStep{Step: step, For: spec, Restore: s.markOf(swarm.DeclaredService(step)).Index}
+	if at := slices.IndexFunc(s.rollout.Completed, func(c swarm.CompletedStep) bool { return c.Step == step && c.For == spec }); at >= 0 {
+		s.rollout.Completed[at] = done
+	} else {
 		s.rollout.Completed = append(s.rollout.Completed, done)
 	}
 }
@@ -66,7 +72,7 @@ func (s *changes) collectSteps() {
 		s.desire(t, swarm.DesiredStop)
 		if !succeeded {
 			s.happened("task", nil, t.Run.Step+" failed: "+t.stepOutcome())
-		} else if t.Run.Before == "" {
+		} else if t.Run.Before == "" && !s.predatesRestore(t) {
 			s.complete(t.Run.Step, t.Run.Of)
 			s.happened("task", nil, t.Run.Step+" completed")
 		}

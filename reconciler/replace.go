@@ -21,6 +21,9 @@ func (s *changes) tend(st *replica, g target, fresh bool) {
 		s.pushGoers(st)
 		return
 	}
+	if s.tendAroundRestore(st, g) {
+		return
+	}
 	s.thin(st, g)
 	if keeper := s.keeper(st, g); keeper != nil {
 		if _, why := s.noRoomBeside(st, g); why != "" {
@@ -196,7 +199,7 @@ func (s *changes) raise(st *replica, g target, keeper *task, first bool) {
 	case s.now.Before(keeper.NotBefore):
 		s.ask(keeper.NotBefore)
 		return
-	case s.mayOverlapWriter(st, g, keeper.Node):
+	case s.mayOverlapWriter(st, g, keeper.Node), s.awaitsMigration(st.service):
 		return
 	}
 

@@ -20,7 +20,7 @@ func (s *changes) fill(st *replica, g target, fresh bool) {
 	if node := s.node(st.node); st.node != "" && (node == nil || !takes(node)) {
 		return
 	}
-	if s.waitsForTurn(st, g) || s.yieldsToCopy(st, g) {
+	if s.waitsForTurn(st, g) || s.yieldsToCopy(st, g) || s.awaitsRestoredDependencies(st.service) {
 		return
 	}
 	stopped := s.stoppedTask(st) != nil

@@ -89,11 +89,7 @@ func (s *judgement) awaitsDependencies(sv *service) bool {
 	until := s.view.Record.Stop.Started.Add(deadline(sv))
 	waits := s.now.Before(until) && slices.ContainsFunc(s.runningDependencies(sv), func(d swarm.Dependency) bool {
 		other := s.service(d.Service)
-		return other != nil && !other.ends && slices.ContainsFunc(other.replicas, func(st *replica) bool {
-			return !s.satisfied(st, other.goal()) && !st.any(func(t *task) bool {
-				return t.holding() && (t.healthy() || d.Condition != swarm.ServiceHealthy && t.Status.State.Running())
-			})
-		})
+		return other != nil && !other.ends && !s.runs(other, d.Condition)
 	})
 	if waits {
 		s.ask(until)

@@ -134,6 +134,16 @@ func (s *story) do(t *testing.T, verb, rest string) {
 	case "start-stack":
 		c.record.Stop.Started, c.record.Rollout.Opened = c.now, c.now
 		s.changed()
+	case "halt": // a restore is switching the data of these services
+		c.halted = strings.Fields(rest)
+		s.changed()
+	case "switch":
+		c.record.Restored = map[string]swarm.RestoreMark{}
+		for _, service := range c.halted {
+			c.record.Restored[service] = swarm.RestoreMark{Index: c.record.Version, At: c.now, SkipPreStart: rest == "skip"}
+		}
+		c.halted = nil
+		s.changed()
 	case "idle", "wake": // the stack is a preview that nobody asks for, or somebody again
 		c.record.Preview = new(swarm.Preview)
 		if verb == "idle" {

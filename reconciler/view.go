@@ -61,6 +61,9 @@ type View struct {
 
 	Handovers Handovers
 
+	// Halted are the services that must not run, because a restore is exchanging their data.
+	Halted []string
+
 	// Planned has, for a plan, the contents that the same commit gives other stacks; nil for one that it removes.
 	Planned map[swarm.StackName]*swarm.Stack
 

@@ -38,6 +38,7 @@ func (s *Cluster) ViewStack(ctx context.Context, view *store.View, name swarm.St
 		PreStart: slices.DeleteFunc(runs, func(t swarm.Task) bool { return !t.IsPreStart() }),
 		History:  cluster.Settings.TaskHistory, Precopying: s.precopyingTasks(view), Settings: cluster.Settings,
 		LockHolders: LockHolders(view.Keyspace(name), accepted, healthy), Recovery: view.SiteRecovery(),
+		Halted: view.HaltedServices(name),
 	}
 	if stackView.Specs, err = s.supersededSpecs(ctx, stackView); err != nil {
 		return reconciler.View{}, false, fmt.Errorf("read stack %s: %w", name, err)
