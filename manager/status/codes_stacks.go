@@ -114,8 +114,8 @@ var (
 	})
 	codePreStartFailed = define(Definition{
 		Code: "pre-start-failed", Kind: "FAIL", Severity: Warning,
-		Meaning: "A `pre_start` step fails, so a replica cannot start.",
-		Remedy:  "Read the step's logs. It is retried automatically.",
+		Meaning: "A `pre_start` step fails, or a one-shot service after a restore, so a replica cannot start.",
+		Remedy:  "Read the logs. A step is retried automatically. After a restore, undo it or pass `--skip-pre-start`.",
 	})
 	codeStackSuspended = define(Definition{
 		Code: "stack-suspended", Kind: "HOLD", Severity: Info,

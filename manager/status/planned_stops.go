@@ -24,7 +24,7 @@ func (s Snapshot) onlyPlannedStops(r swarm.StackRecord, stack Stack) bool {
 	for i, service := range content.Services {
 		switch {
 		case stack.Services[i].Runtime == RuntimeHealthy:
-		case s.stoppedOnPurpose(r, service):
+		case s.stoppedOnPurpose(r, service), s.restartsForRestore(swarm.NewServiceID(r.Name, service.Name)):
 			planned = append(planned, service.Name)
 		default:
 			others = append(others, service)
@@ -75,4 +75,12 @@ func (s Snapshot) stoppedOnPurpose(r swarm.StackRecord, service swarm.Service) b
 		planned = true
 	}
 	return planned && len(ids) > 0
+}
+
+// restartsForRestore reports whether a restore has stopped a service for its switch, and still waits for it.
+func (s Snapshot) restartsForRestore(id swarm.ServiceID) bool {
+	return slices.ContainsFunc(s.Restores, func(r swarm.Restore) bool {
+		switches := r.Phase == swarm.RestoreSwitching && s.there(r.To) || r.Phase == swarm.RestoreResuming
+		return switches && slices.Contains(r.Staging.Clients.List(), id)
+	})
 }

@@ -46,6 +46,9 @@ func withoutControl(r rune) rune {
 func (s Snapshot) preStartProblems(r swarm.StackRecord) []Problem {
 	tasks := s.Tasks[r.Name]
 	for _, step := range tasks {
+		if problem, ok := s.oneShotProblem(r, step); ok {
+			return []Problem{problem}
+		}
 		if !step.IsPreStart() || step.Status.State <= swarm.TaskComplete {
 			continue
 		}
@@ -56,9 +59,44 @@ func (s Snapshot) preStartProblems(r swarm.StackRecord) []Problem {
 			return t.IsPreStart() && t.Replica() == step.Replica() && !t.Status.State.Live() && t.Created.After(step.Created)
 		}
 		if slices.ContainsFunc(tasks, waits) && !slices.ContainsFunc(tasks, newer) {
-			text := step.Run.Step + " failed and will be retried: " + cmp.Or(step.Excused, step.Status.Summary())
+			text := step.Run.Step + " failed and will be retried: " + cmp.Or(step.Excused, step.Status.Summary()) + s.restoredDataHint(r, step)
 			return []Problem{{Code: codePreStartFailed, Service: step.Service, Subject: string(r.Name), Text: text, Command: "gitswarm logs " + string(step.ID)}}
 		}
 	}
 	return nil
+}
+
+// oneShotProblem reports a task of a one-shot service that has failed on restored data, and has no successor yet.
+// The services that await it stay down.
+func (s Snapshot) oneShotProblem(r swarm.StackRecord, task swarm.Task) (Problem, bool) {
+	if task.Run != nil || !task.Job || task.Status.State != swarm.TaskFailed || task.Excused != "" || r.IsStopped() {
+		return Problem{}, false
+	}
+	ended := func(t swarm.Task) bool {
+		return t.Run == nil && t.Replica() == task.Replica() && !t.Status.State.Live() && t.Created.After(task.Created)
+	}
+	hint := s.restoredDataHint(r, task)
+	text := task.Service.Name() + " failed: " + task.Status.Summary() + hint
+	problem := Problem{Code: codePreStartFailed, Service: task.Service, Subject: string(r.Name), Text: text, Command: "gitswarm logs " + string(task.ID)}
+	return problem, hint != "" && !slices.ContainsFunc(s.Tasks[r.Name], ended)
+}
+
+// restoredDataHint names the ways out if a migration fails because a restore has made it run again.
+func (s Snapshot) restoredDataHint(r swarm.StackRecord, task swarm.Task) string {
+	mark := r.Restored[task.Service.Name()]
+	var last swarm.Restore
+	for _, restore := range s.Restores {
+		switched := restore.Phase == swarm.RestoreResuming || restore.Phase == swarm.RestoreDone
+		if switched && slices.Contains(restore.Staging.Clients.List(), task.Service) && restore.Staging.Began.After(last.Staging.Began) {
+			last = restore
+		}
+	}
+	if last.ID == "" || mark.SkipPreStart || task.Created.Before(mark.At) || task.Rollout != 0 {
+		return ""
+	}
+	undone := s.shown(last.Volume)
+	if last.Staging.Set != "" {
+		undone = string(last.Service.Stack())
+	}
+	return "; its data was restored, so push a fix, repeat the restore with --skip-pre-start, or run `gitswarm volume undo " + undone + "`"
 }

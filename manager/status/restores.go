@@ -34,7 +34,7 @@ type Restore struct {
 
 	Step    string `json:"step,omitempty" doc:"what the restore is doing; absent once it has ended"`
 	Warning string `json:"warning,omitempty" doc:"a problem after the data was restored"`
-	Failure string `json:"failure,omitempty" enum:"canceled,interrupted,backup-lost,not-needed,inconclusive" doc:"kind of problem; absent for other causes"`
+	Failure string `json:"failure,omitempty" enum:"canceled,interrupted,backup-lost,not-needed,with-stack,inconclusive" doc:"kind of problem; absent for other causes"`
 }
 
 // RestoreOf returns the API view of a restore.
