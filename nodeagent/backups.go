@@ -23,6 +23,8 @@ func (a *Agent) serveBackup(ctx context.Context, up wire.Attached, request swarm
 		return sendContent(send, files.ReadManifests)
 	case swarm.ListAside:
 		return sendContent(send, func(to io.Writer) (swarm.Digest, error) { return a.listAside(request.Volume, to) })
+	case swarm.PackInUse:
+		return sendContent(send, func(to io.Writer) (swarm.Digest, error) { return a.packInUse(ctx, request.Volume, to) })
 	case swarm.PackCopy:
 		return sendContent(send, func(to io.Writer) (swarm.Digest, error) { return a.packCopy(ctx, request.Volume, request.ID, to) })
 	case swarm.StoreManifest:

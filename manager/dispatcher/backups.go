@@ -37,6 +37,12 @@ func (s *streams) PackVolume(ctx context.Context, node swarm.NodeID, volume swar
 	return s.download(ctx, node, wire.Open{Volume: &swarm.VolumeRequest{Volume: volume}}, to)
 }
 
+// PackVolumeInUse is PackVolume for a volume that containers may mount. It fails if a file is modified
+// while it is being read.
+func (s *streams) PackVolumeInUse(ctx context.Context, node swarm.NodeID, volume swarm.VolumeID, to io.Writer) (swarm.Digest, error) {
+	return s.download(ctx, node, wire.Open{Backup: &swarm.BackupRequest{Volume: volume, Task: swarm.PackInUse}}, to)
+}
+
 // upload streams the reader's data to a node and returns the node's final frame. After the data, it
 // sends a digest for the node to verify. The finalDigest function computes that digest from the
 // digest of the bytes sent.

@@ -43,12 +43,17 @@ func (v *volumeStore) MeasureVolume(ctx context.Context, id swarm.VolumeID) (siz
 // originsFile. The volume must not be mounted by a live container. The progress callback may be
 // nil.
 func (v *volumeStore) PackVolume(ctx context.Context, id swarm.VolumeID, to io.Writer, progress func(int64)) (swarm.Digest, error) {
+	if err := v.checkUnused(ctx, id); err != nil {
+		return "", fmt.Errorf("pack volume %s: %w", id, err)
+	}
+	return v.PackVolumeInUse(ctx, id, to, progress)
+}
+
+// PackVolumeInUse is PackVolume without regard to containers. It fails if a file is modified while it is read.
+func (v *volumeStore) PackVolumeInUse(ctx context.Context, id swarm.VolumeID, to io.Writer, progress func(int64)) (swarm.Digest, error) {
 	name, err := volumeDir(id)
 	if err != nil {
 		return "", err
-	}
-	if err := v.checkUnused(ctx, id); err != nil {
-		return "", fmt.Errorf("pack volume %s: %w", id, err)
 	}
 	sum, err := archive.Pack(ctx, filepath.Join(v.config.Dir, "volumes", name), to, progress)
 	return sum.Digest, err

@@ -48,6 +48,7 @@ type volumeStore interface {
 	MeasureVolume(ctx context.Context, id swarm.VolumeID) (size, free int64, err error)
 	PackAside(ctx context.Context, id swarm.VolumeID, name string, to io.Writer) (swarm.Digest, error)
 	PackVolume(ctx context.Context, id swarm.VolumeID, to io.Writer, progress func(int64)) (swarm.Digest, error)
+	PackVolumeInUse(ctx context.Context, id swarm.VolumeID, to io.Writer, progress func(int64)) (swarm.Digest, error)
 	PutBack(ctx context.Context, id swarm.VolumeID, name string) error
 	RemoveVolume(ctx context.Context, id swarm.VolumeID) error
 	ReplaceVolume(ctx context.Context, id swarm.VolumeID, dir string) error
