@@ -15,12 +15,13 @@ import (
 
 // The control API finds these methods behind its released interfaces. A missing one must not compile.
 var (
-	_ backend.View     = (*store.View)(nil)
-	_ backend.Leader   = Parts{}.Leader
-	_ api.Applier      = Parts{}.Leader
-	_ backend.Streams  = streams{}
-	_ backend.Backups  = Parts{}.Backups
-	_ backend.Previews = Parts{}.Previews
+	_ backend.View      = (*store.View)(nil)
+	_ backend.Leader    = Parts{}.Leader
+	_ api.Applier       = Parts{}.Leader
+	_ backend.Streams   = streams{}
+	_ backend.Backups   = Parts{}.Backups
+	_ backend.StackData = Parts{}.Backups
+	_ backend.Previews  = Parts{}.Previews
 )
 
 // API returns the manager's control API. It completes c with the manager's components.

@@ -43,6 +43,7 @@ func (s *Server) backupRoutes(to router) {
 	add(to, acting("back-up-volume", "/v1/volumes/backups", "Back up a volume now"), s.backUpVolume)
 	add(to, acting("cancel-volume-backup", "/v1/volumes/backups/cancel", "Cancel the running backup of a volume"), s.cancelBackup)
 	add(to, acting("remove-volume-backup", "/v1/volumes/backups/remove", "Delete a backup"), s.removeBackup)
+	s.stackDataRoutes(to)
 }
 
 func (s *Server) listBackups(ctx context.Context, in *struct {

@@ -24,6 +24,7 @@ type nodeExtensions struct {
 	manifests manifestReader
 	offsite   offsiteNodes
 	transfers copyTransferrer
+	live      livePacker
 }
 
 type (
@@ -47,6 +48,9 @@ type (
 		// BackupManifests writes the names and manifests of the backups that a node stores, one per line.
 		BackupManifests(ctx context.Context, node swarm.NodeID, to io.Writer) error
 	}
+	livePacker interface {
+		PackVolumeInUse(ctx context.Context, node swarm.NodeID, volume swarm.VolumeID, to io.Writer) (swarm.Digest, error)
+	}
 	offsiteNodes interface {
 		// Offsite sends a request to a node and waits for the result. The output receives the archive
 		// of swarm.PackSnapshot, and may otherwise be nil.
@@ -56,7 +60,7 @@ type (
 
 func (m *Controller) extensions() (e nodeExtensions) {
 	if d, ok := m.Nodes.(*dispatcher.Dispatcher); ok {
-		return nodeExtensions{d, d, d, d, d, d, d} // without keys, so that the compiler checks every field
+		return nodeExtensions{d, d, d, d, d, d, d, d} // without keys, so that the compiler checks every field
 	}
 	e.volumes, _ = m.Nodes.(volumeMeter)
 	e.space, _ = m.Nodes.(spaceMeter)
@@ -65,6 +69,7 @@ func (m *Controller) extensions() (e nodeExtensions) {
 	e.manifests, _ = m.Nodes.(manifestReader)
 	e.offsite, _ = m.Nodes.(offsiteNodes)
 	e.transfers, _ = m.Nodes.(copyTransferrer)
+	e.live, _ = m.Nodes.(livePacker)
 	return e
 }
 

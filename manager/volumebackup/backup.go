@@ -32,7 +32,7 @@ func (m *Controller) Begin(ctx context.Context, volume swarm.VolumeID, by string
 	if err = m.awaitDump(ctx, volume); err == nil {
 		err = m.runOnLeader(ctx, func(ctx context.Context, t *term) error {
 			view := t.Store.View()
-			s, err := t.target(ctx, view, volume)
+			s, err := t.requestedTarget(ctx, view, volume)
 			found <- s.parts(view)
 			return err
 		})
@@ -109,7 +109,7 @@ func (m *Controller) awaitEnd(ctx context.Context, backup swarm.Backup) (_ swarm
 // backup. Nothing writes to the volume during a file backup, so that backup cannot miss any data.
 func (m *Controller) awaitDump(ctx context.Context, volume swarm.VolumeID) error {
 	earlier, running := Running(m.Store.View().BackupsOf(volume))
-	if !running || earlier.Files {
+	if !running || earlier.Files && !earlier.Temporary {
 		return nil
 	}
 	ctx, stop := m.Store.WhileLeader(ctx)
@@ -126,7 +126,7 @@ func (m *Controller) awaitDump(ctx context.Context, volume swarm.VolumeID) error
 
 func (t *term) beginRequested(ctx context.Context, volume swarm.VolumeID, slots swarm.SlotSet, by string, canWait bool) (swarm.Backup, error) {
 	view := t.Store.View()
-	s, err := t.target(ctx, view, volume)
+	s, err := t.requestedTarget(ctx, view, volume)
 	if err != nil {
 		return swarm.Backup{}, err
 	}
@@ -136,7 +136,7 @@ func (t *term) beginRequested(ctx context.Context, volume swarm.VolumeID, slots 
 		return swarm.Backup{}, errNoVolume
 	}
 	s = parts[at]
-	if current, running := Running(s.own(view, view.BackupsOf(volume))); running {
+	if current, running := Running(s.own(view, view.BackupsOf(volume))); running && !current.Temporary {
 		return current, nil
 	}
 	if _, running := Running(view.BackupsOf(volume)); running {
@@ -159,7 +159,7 @@ func nextFreeID(view *store.View, volume swarm.VolumeID, now time.Time) string {
 	taken := make(map[string]bool)
 	for _, b := range view.BackupsOf(volume) {
 		taken[b.ID] = true
-		if at, err := time.Parse("20060102-150405", b.ID); err == nil && at.After(now) {
+		if at := timeOfID(b.ID); at.After(now) {
 			now = at
 		}
 	}
@@ -172,12 +172,21 @@ func nextFreeID(view *store.View, volume swarm.VolumeID, now time.Time) string {
 	return swarm.NewBackupID(now)
 }
 
+// timeOfID is the inverse of swarm.NewBackupID. It returns the zero time for any other text.
+func timeOfID(id string) time.Time {
+	at, _ := time.Parse("20060102-150405", id)
+	return at
+}
+
 // newBackup returns the record of a backup that starts now.
 func (t *term) newBackup(view *store.View, s target, from swarm.Task, by string) swarm.Backup {
 	now := t.Store.Now()
 	backup := swarm.Backup{
 		Volume: s.volume, ID: nextFreeID(view, s.volume, now), Service: s.service, From: from.Node, Began: now, By: by,
 		Files: !s.policy.Dumps(), Slots: s.part.Slots,
+	}
+	if s.set != nil {
+		backup.ID, backup.Set, backup.Temporary = nextFreeID(view, s.volume, timeOfID(s.set.id)), s.set.id, s.set.temporary
 	}
 	if cluster, _ := view.Cluster(); t.Store.Speaks(swarm.EpochLevel) {
 		backup.Epoch = cluster.Epoch
@@ -195,7 +204,7 @@ func (t *term) newBackup(view *store.View, s target, from swarm.Task, by string)
 func (t *term) begin(ctx context.Context, s target, from swarm.Task, by string) (swarm.Backup, error) {
 	view := t.Store.View()
 	backup := t.newBackup(view, s, from, by)
-	if t.Store.Speaks(swarm.RecoveryLevel) {
+	if t.Store.Speaks(swarm.RecoveryLevel) && !backup.Temporary {
 		backup.Offsite.Target = offsiteTarget(view, s.service, s.policy)
 	}
 	if backup.Offsite.Target == "" {
@@ -216,7 +225,11 @@ func (t *term) begin(ctx context.Context, s target, from swarm.Task, by string) 
 		writing, stop := context.WithTimeoutCause(writing, limit, backupError{swarm.BackupTimedOut,
 			fmt.Errorf("timed out after %s; if the backup needs longer, raise timeout: in x-gitswarm.backup", limit)})
 		defer stop()
-		err := t.write(writing, &result, s, from.ID)
+		write := t.write
+		if s.set != nil {
+			write = t.writeMember
+		}
+		err := write(writing, &result, s, from.ID)
 		if err != nil && writing.Err() != nil {
 			err = context.Cause(writing)
 		}

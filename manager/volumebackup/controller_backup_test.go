@@ -67,10 +67,10 @@ func TestBackupRequestIsRejectedWithoutSideEffects(t *testing.T) {
 		prepare func(*cluster)
 		want    string
 	}{
-		"no policy": {func(c *cluster) { c.deploy("shop", swarm.BackupPolicy{Volume: "other"}) }, "no backup is configured"},
+		"no service": {func(c *cluster) { c.deploy("shop", swarm.BackupPolicy{Volume: "other"}) }, "no service mounts it"},
 		"stack is being removed": {func(c *cluster) {
 			c.do(store.Command{AcceptStacks: &store.AcceptStacks{Stacks: []store.AcceptStack{{Name: "shop", Removed: true}}}})
-		}, "no backup is configured"},
+		}, "no service mounts it"},
 		"stack is unreadable":    {func(c *cluster) { c.fail("contents", errInjected) }, "injected"},
 		"log rejects the record": {func(c *cluster) { c.fail("put backup", errInjected) }, "injected"},
 		"volume is missing on its node": {func(c *cluster) {

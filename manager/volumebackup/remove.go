@@ -38,24 +38,27 @@ func irreplaceable(view *store.View, b swarm.Backup) bool {
 	return !slices.ContainsFunc(readableSiblings(view, b), func(newer swarm.Backup) bool {
 		sameData := newer.Identity(records).Created.Equal(b.Identity(records).Created)
 		asSafe := besideVolume(view, b) || !besideVolume(view, newer)
-		return newer.ID > b.ID && sameData && !newer.Drill.Failed() && asSafe
+		return newer.ID > b.ID && sameData && !newer.Drill.Failed() && !newer.Temporary && asSafe
 	})
 }
 
-// applyRetention deletes the backups that a target's policy no longer retains.
-func (t *term) applyRetention(ctx context.Context, s target, volumeOf map[swarm.ServiceID]swarm.VolumeID) error {
-	view := t.Store.View()
-	backups := ownBackups(view, s, volumeOf)
-	var errs []error
-	leftovers := 0
+// expired returns the backups that a target's policy no longer retains.
+func (t *term) expired(view *store.View, s target, volumeOf map[swarm.ServiceID]swarm.VolumeID) []swarm.Backup {
 	now := t.Store.Now()
 	if record, _ := view.Stack(s.service.Stack()); record.IsStopped() {
 		now = record.Stop.At // no new backups replace those that would age out
 	}
-	for _, expired := range expiredBySlot(s.policy, backups, recordsOf(view, s.volume), now) {
-		view = t.Store.View() // deleting takes time, during which a restore may start or a node may fail
+	return expiredBySlot(s.policy, ownBackups(view, s, volumeOf), recordsOf(view, s.volume), now)
+}
+
+// applyRetention deletes the backups that a target's policy no longer retains.
+func (t *term) applyRetention(ctx context.Context, s target, volumeOf map[swarm.ServiceID]swarm.VolumeID) error {
+	var errs []error
+	leftovers := 0
+	for _, expired := range t.expired(t.Store.View(), s, volumeOf) {
+		view := t.Store.View() // deleting takes time, during which a restore may start or a node may fail
 		b, err := findBackup(view, s.volume, expired.ID)
-		if err != nil || inUse(view, b) || irreplaceable(view, b) {
+		if err != nil || inUse(view, b) || irreplaceable(view, b) || t.keptForSet(ctx, view, b, volumeOf) {
 			continue
 		}
 		leftover := !b.Good() || b.Node == "" && !b.Offsite.Stored()

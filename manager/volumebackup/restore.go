@@ -161,6 +161,9 @@ func (t *term) beginDrill(ctx context.Context, s target, backup swarm.Backup, by
 
 // launch records a new restore or drill, and stages it in the background.
 func (t *term) launch(ctx context.Context, job restoreJob) error {
+	if err := t.addClients(ctx, &job); err != nil {
+		return err
+	}
 	if err := t.putRestore(ctx, job.Restore); err != nil {
 		return err
 	}
@@ -249,9 +252,7 @@ func (t *term) failRestore(ctx context.Context, r swarm.Restore, kind swarm.Rest
 	if err := t.putRestore(ctx, r); err != nil {
 		return err
 	}
-	if cancel, ok := t.restores.cancels.Load(r.Key()); ok {
-		cancel.(context.CancelFunc)()
-	}
+	t.stopStaging(r)
 	return nil
 }
 

@@ -222,8 +222,11 @@ func (t *term) restoreTarget(ctx context.Context, view *store.View, volume swarm
 	}
 	name, users, err := t.mountingStack(ctx, view, volume)
 	at := slices.IndexFunc(users, func(s swarm.Service) bool {
-		return len(users) == 1 || s.Name == backup.Service.Name() || backup.Service == "" && backup.Files
+		return len(users) == 1 || s.Name == backup.Service.Name()
 	})
+	if at < 0 && backup.Files { // files need no particular service
+		at = 0
+	}
 	switch {
 	case err != nil:
 		return s, err

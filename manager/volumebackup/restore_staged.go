@@ -15,6 +15,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/util/bytesize"
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/manager/internal/dbdump"
+	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -65,7 +66,7 @@ func (t *term) stage(ctx context.Context, job *restoreJob) error {
 		{swarm.RestoreLoading, job.directories != nil, t.completeStaged},
 		{swarm.RestoreLoading, databaseFiles, t.keepLogin},
 		{swarm.RestoreVerifying, job.Staging.Open, t.serve}, // ends only with an error
-		{swarm.RestoreVerifying, !job.Staging.SkipVerify, t.verify},
+		{swarm.RestoreVerifying, !job.Staging.SkipVerify, t.verifyMigrated},
 	} {
 		if !step.needed {
 			continue
@@ -91,8 +92,12 @@ func (t *term) enter(ctx context.Context, job *restoreJob, phase swarm.RestorePh
 	if job.Phase == phase {
 		return nil
 	}
+	if err := t.awaitSet(ctx, job, phase); err != nil {
+		return err
+	}
 	job.Phase = phase
-	if err := t.putRestore(ctx, job.Restore); err != nil {
+	err := t.putRestore(ctx, job.Restore)
+	if movedWithSet := job.Staging.Set != "" && phase == swarm.RestoreSwitching && errors.Is(err, store.ErrStale); err != nil && !movedWithSet {
 		return environmentError{err}
 	}
 	return nil

@@ -69,6 +69,9 @@ var errNodeDown = errors.New("the node is unreachable")
 
 // switchVolume makes the staged copy the volume, first on the node and then in the log.
 func (t *term) switchVolume(ctx context.Context, r swarm.Restore) error {
+	if err := t.awaitHalted(ctx, r); err != nil && ctx.Err() == nil {
+		return t.failRestore(ctx, r, "", err)
+	}
 	err := retryFor(ctx, switchTimeout, func() error {
 		if view := t.Store.View(); !nodeReady(view, r.To) || reload(view, r).Phase != swarm.RestoreSwitching {
 			return finalError{errNodeDown}
@@ -98,10 +101,12 @@ func (t *term) resume(ctx context.Context, r swarm.Restore) error {
 		}
 		return t.setPhase(ctx, r, swarm.RestoreDone, nil)
 	}
-	if err := cmp.Or(t.reviveUsers(ctx, r), t.recordHistory(ctx, r)); err != nil {
+	if err := cmp.Or(t.reviveUsers(ctx, r), t.recordHistory(ctx, r), t.awaitSwitched(ctx, r)); err != nil {
 		return err
 	}
-	if err := t.awaitService(ctx, r, startTimeout); err != nil {
+	if r.Staging.Clients != "" {
+		t.resumeClients(ctx, &r)
+	} else if err := t.awaitService(ctx, r, startTimeout); err != nil {
 		r.Staging.Warning = strings.TrimSpace(fmt.Sprintf("%s\n%s is not running: %v", r.Staging.Warning, r.Service, err))
 	}
 	return t.setPhase(ctx, r, swarm.RestoreDone, nil)
@@ -110,7 +115,7 @@ func (t *term) resume(ctx context.Context, r swarm.Restore) error {
 // reviveUsers restarts the services that gave up on the volume's previous data.
 func (t *term) reviveUsers(ctx context.Context, r swarm.Restore) error {
 	view := t.Store.View()
-	stacks := []swarm.StackName{r.Service.Stack()}
+	stacks, users := []swarm.StackName{r.Service.Stack()}, r.Staging.Clients.List()
 	for _, task := range view.TasksOn(r.Node) { // other stacks may mount it as an external volume
 		stacks = append(stacks, task.Service.Stack())
 	}
@@ -120,9 +125,13 @@ func (t *term) reviveUsers(ctx context.Context, r swarm.Restore) error {
 			t.Log.Warn("cannot restart the stack's services after a restore", "stack", name, "volume", r.Volume, "err", err)
 		}
 		for _, service := range services {
-			if err := t.decide(ctx, name, revive.Desires(view.Tasks(name), swarm.NewServiceID(name, service.Name), "volume was restored")); err != nil {
-				return err
-			}
+			users = append(users, swarm.NewServiceID(name, service.Name))
+		}
+	}
+	for _, id := range swarm.NewServiceSet(users...).List() {
+		tasks := slices.DeleteFunc(view.Tasks(id.Stack()), func(task swarm.Task) bool { return task.Created.After(r.Since) })
+		if err := t.decide(ctx, id.Stack(), revive.Desires(tasks, id, "volume was restored")); err != nil {
+			return err
 		}
 	}
 	return nil

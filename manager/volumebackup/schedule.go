@@ -43,6 +43,7 @@ func (t *term) reconcile(ctx context.Context) error {
 	if t.Store.Speaks(swarm.RecoveryLevel) {
 		t.jobs.Start(ctx, "backups on leaving nodes", t.evacuate)
 	}
+	t.jobs.Start(ctx, "backups without retention", func(ctx context.Context) error { return t.pruneUnretained(ctx, volumeOf) })
 	t.postponed = postponed
 	if len(targets) > 0 {
 		t.startImports(ctx)

@@ -46,6 +46,8 @@ func (t *term) findSource(ctx context.Context, view *store.View, s target, now t
 		return task, err
 	}
 	switch {
+	case !s.policy.Dumps() && s.set != nil && s.set.temporary: // it stops nothing
+		return task, nil
 	case !s.policy.Dumps():
 		return task, cmp.Or(t.checkNoJobs(view, s.volume, task.Node), t.checkBudget(ctx, view, s.volume, task.Node))
 	case healthy:
@@ -144,6 +146,8 @@ var errEmptyBackup = errors.New("the backup command produced no output; it must 
 func (t *term) produce(ctx context.Context, backup swarm.Backup, dump *swarm.ExecRequest, to *countingWriter) (files swarm.Digest, err error) {
 	if dump != nil {
 		err = t.Nodes.Command(ctx, *dump, nil, to)
+	} else if live := t.extensions().live; backup.Temporary && live != nil {
+		files, err = live.PackVolumeInUse(ctx, backup.From, backup.Volume, to)
 	} else if err = t.awaitStopped(ctx, backup); err == nil {
 		files, err = t.Nodes.PackVolume(ctx, backup.From, backup.Volume, to)
 	}

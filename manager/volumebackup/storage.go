@@ -51,7 +51,7 @@ func (m *Controller) readBackup(ctx context.Context, backup swarm.Backup, to io.
 // ownBackups returns the backups that a target's schedule and retention policy apply to.
 func ownBackups(view *store.View, s target, volumeOf map[swarm.ServiceID]swarm.VolumeID) []swarm.Backup {
 	backups := excludeOtherServices(view.BackupsOf(s.volume), s.service, volumeOf)
-	return slices.DeleteFunc(backups, func(b swarm.Backup) bool { return isForeign(view, b) })
+	return slices.DeleteFunc(backups, func(b swarm.Backup) bool { return isForeign(view, b) || b.Temporary })
 }
 
 // siblings returns the backups that hold data of the same replicas as b, including b, oldest first.

@@ -28,6 +28,7 @@ type target struct {
 	spec    swarm.Service      // of the revision that runs
 
 	part volumeslots.Part // set by parts
+	set  *backupSet       // if the whole stack is backed up
 }
 
 // parts returns a target for each part of the volume that is backed up separately, by ascending slot.
@@ -115,6 +116,8 @@ func (t *term) runningServices(ctx context.Context, view *store.View, record swa
 	return services, nil
 }
 
+var errUnconfigured = errors.New("no backup is configured")
+
 // target returns the backup target for volume.
 func (t *term) target(ctx context.Context, view *store.View, volume swarm.VolumeID) (target, error) {
 	all, err := t.targets(ctx, view)
@@ -124,7 +127,7 @@ func (t *term) target(ctx context.Context, view *store.View, volume swarm.Volume
 	if err != nil {
 		return target{}, err
 	}
-	return target{}, fmt.Errorf("no backup is configured for volume %s; add x-gitswarm: {backup: …} to the service that uses it (see docs/guides/volume-backups.md)", view.VolumeName(volume).Shown())
+	return target{}, fmt.Errorf("%w for volume %s; add x-gitswarm: {backup: …} to the service that uses it (see docs/guides/volume-backups.md)", errUnconfigured, view.VolumeName(volume).Shown())
 }
 
 // minHealthyTime is how long a task must be healthy before a backup or restore command runs in it.

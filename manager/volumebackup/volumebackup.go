@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -99,7 +100,8 @@ type term struct {
 	users    Users
 	jobs     controller.Jobs
 
-	restores restoreWorkers
+	restores    restoreWorkers
+	restoreSets sync.Map // the latest *restoreSet, by swarm.StackName
 
 	cancels sync.Map // context.CancelCauseFunc of each running backup, by swarm.VolumeID
 	drills  sync.Map // time.Time of this leader's last attempt at a drill that has no result, by swarm.VolumeID
@@ -136,6 +138,9 @@ func (t *term) tick(ctx context.Context) error {
 		controller.Report(ctx, "schedules", t.reconcile(ctx))
 	}
 	t.cancelStranded(t.Store.View())
+	if view := t.Store.View(); slices.ContainsFunc(view.Restores(), func(r swarm.Restore) bool { return previewRemoved(view, r) }) {
+		t.jobs.Start(ctx, "data of removed previews", t.purgePreviews)
+	}
 	return t.advanceRestores(ctx)
 }
 

@@ -82,7 +82,8 @@ func RequirementsFor(operation string) (Requirements, bool) {
 		return Requirements{Role: swarm.UserOperator}, true
 	case "list-volume-backups", "list-volume-restores", "list-aside", "list-volume-copies", "list-backup-targets":
 		return Requirements{Role: swarm.UserViewer, Stale: true}, true
-	case "back-up-volume", "cancel-volume-backup", "remove-volume-backup", "download-volume-backup", "verify-volume-backup",
+	case "back-up-stack", "restore-stack",
+		"back-up-volume", "cancel-volume-backup", "remove-volume-backup", "download-volume-backup", "verify-volume-backup",
 		"restore-volume", "restore-volume-file", "plan-volume-restore", "cancel-volume-restore", "sync-volume", "fail-over-volume", "undo-volume", "purge-aside":
 		return Requirements{Role: swarm.UserOperator}, true
 	case "open-volume-copy": // reads a backup, as a download does, and runs a process, as exec does

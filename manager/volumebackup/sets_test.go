@@ -1,0 +1,254 @@
+package volumebackup
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// shop is a cluster whose stack has two volumes: db dumps shop/data on n1, and web has shop/uploads on n2,
+// without a policy.
+type shop struct{ restorable }
+
+func inShop(t *testing.T, policy swarm.BackupPolicy, test func(shop)) {
+	inCluster(t, policy, func(c *cluster) {
+		c.stepDown()
+		nodes := &stagingNodes{agents: c.agents, c: c}
+		nodes.free.Store(1 << 30)
+		c.Nodes, c.Runs = nodes, nodes
+		revision := c.deploy("shop", policy, func(s *swarm.Service) { s.Replicas = 1 })
+		stack, _ := c.loadStack(c.Context(), revision.Content)
+		stack.Services[0].Replicas, stack.Services[0].Task.Mounts = 1, []swarm.Mount{
+			{Kind: swarm.MountVolume, Source: "uploads"}, {Kind: swarm.MountBind, Source: "/srv/media", Target: "/media"},
+		}
+		c.do(store.Command{PutVolume: &swarm.KeptVolume{ID: "shop/uploads", Node: "n2"}})
+		c.set("n2", "photos")
+		c.lead()
+		s := shop{restorable{c, nodes}}
+		ctx, cancel := context.WithCancel(c.Context())
+		var loop sync.WaitGroup
+		loop.Go(func() { s.reconcile(ctx) })
+		defer loop.Wait()
+		defer cancel()
+		c.advance(time.Minute)
+		test(s)
+	})
+}
+
+// reconcile plays the agents and the reconciler. A service runs unless its stack is stopped or its volume is held.
+func (c shop) reconcile(ctx context.Context) {
+	for ; ctx.Err() == nil; time.Sleep(130 * time.Millisecond) {
+		view := c.Store.View()
+		record, _ := view.Stack("shop")
+		for _, task := range view.Tasks("shop") {
+			if stops := task.Desired > swarm.DesiredRun || record.IsStopped() && task.Run == nil; stops && task.Status.State.Live() {
+				c.endTask(task.ID, swarm.TaskStopped)
+			}
+		}
+		for _, v := range view.VolumesOf("shop") {
+			service := map[swarm.VolumeID]swarm.ServiceID{"shop/data": "shop/db", "shop/uploads": "shop/web"}[v.ID]
+			runs := func(task swarm.Task) bool {
+				return task.Service == service && task.Run == nil && task.Status.State.Live()
+			}
+			if !record.IsStopped() && !v.Held && !slices.ContainsFunc(view.Tasks("shop"), runs) {
+				c.startTask(v.Node, func(task *swarm.Task) {
+					if task.Service = service; c.fault("run "+service.Name()) != nil {
+						task.Status.State, task.Status.Message = swarm.TaskFailed, "exited 1"
+					}
+				})
+			}
+		}
+	}
+}
+
+func (c shop) backUpStack() string {
+	c.Helper()
+	set, err := c.BackUpStack(c.Context(), control.StackBackupRequest{Stack: "shop"}, "ana")
+	if err != nil {
+		c.Fatal(err)
+	}
+	c.advance(time.Minute)
+	return set.ID
+}
+
+// damageAndRestore takes a backup, changes both volumes, and begins to restore the stack.
+func (c shop) damageAndRestore(before func()) {
+	c.Helper()
+	c.backUpStack()
+	c.set("n1", "bad rows")
+	c.set("n2", "bad photos")
+	before()
+	if _, err := c.RestoreStack(c.Context(), control.StackRestoreRequest{Stack: "shop"}, "ana"); err != nil {
+		c.Fatal(err)
+	}
+	c.advance(time.Minute)
+}
+
+// state returns the data of both volumes, the phases of their restores, and the nodes on which replicas run.
+func (c shop) state() string {
+	var phases []string
+	for _, r := range c.Restores() {
+		phases = append(phases, r.Phase.String())
+	}
+	return fmt.Sprintf("%s, %s; %v; %d running", c.get("n1"), c.get("n2"), phases, len(c.serving())/2)
+}
+
+func TestStackBackupDumpsWhileTheWritersOfFilesAreStopped(t *testing.T) {
+	inShop(t, dumps(), func(c shop) {
+		release := c.block("dump")
+		var set control.StackBackup
+		var err error
+		go func() { set, err = c.BackUpStack(c.Context(), control.StackBackupRequest{Stack: "shop"}, "ana") }()
+		c.advance(time.Minute)
+		c.want("archived during the dump", c.targetsOf("pack"), "n2")
+		c.want("running during the dump", c.serving(), "n1")
+		release()
+		c.advance(time.Minute)
+		c.want("result", fmt.Sprint(err, set.Stops, set.Skipped), "<nil> [shop/web] [{/srv/media it is a host directory}]")
+		c.want("state", c.state(), "rows, photos; []; 2 running")
+		c.want("backups", len(c.Backups()), 2)
+		for _, b := range c.Backups() {
+			c.want(string(b.Volume), fmt.Sprint(b.Good(), " ", b.ID, " ", b.Set), "true "+set.ID+" "+set.ID)
+		}
+	})
+}
+
+func TestFailedDumpLeavesNoPartialSet(t *testing.T) {
+	inShop(t, dumps(), func(c shop) {
+		c.fail("dump", errInjected)
+		_, err := c.BackUpStack(c.Context(), control.StackBackupRequest{Stack: "shop"}, "ana")
+		c.wantError(err, "volume shop/data: injected failure")
+		c.advance(time.Minute)
+		c.want("backups that remain in the set", slices.ContainsFunc(c.Backups(), func(b swarm.Backup) bool { return b.Set != "" }), false)
+		c.want("state", c.state(), "rows, photos; []; 2 running")
+	})
+}
+
+func TestRetentionKeepsASetWhileAnyOfItsVolumesDoes(t *testing.T) {
+	inShop(t, withSchedule(dumps(), "", 1), func(c shop) {
+		set := c.backUpStack()
+		c.backUp()
+		c.advance(time.Minute)
+		newest, _ := c.Begin(c.Context(), "shop/data", "ana")
+		c.advance(time.Minute)
+		var ids []string
+		for _, b := range c.Store.View().BackupsOf("shop/data") {
+			ids = append(ids, b.ID)
+		}
+		c.want("backups of shop/data", fmt.Sprint(ids), fmt.Sprint([]string{set, newest.ID}))
+	})
+}
+
+func TestStackRestoreSwitchesEveryVolumeAndStartsTheStack(t *testing.T) {
+	inShop(t, dumps(), func(c shop) {
+		var release func()
+		c.damageAndRestore(func() { release = c.block("load") })
+		c.want("while the dump loads", c.state(), "bad rows, bad photos; [filling stopping]; 0 running")
+		_, err := c.Store.Propose(c.Context(), store.Command{Operate: &store.Operate{Stack: "shop", Start: true}})
+		c.wantError(err, "being restored")
+		release()
+		c.advance(time.Minute)
+		c.want("afterwards", c.state(), "rows, photos; [done done]; 2 running")
+		c.want("problem", c.Restores()[0].Problem, "")
+	})
+}
+
+func TestStackRestoreChangesNoVolumeIfOneCannotBeStaged(t *testing.T) {
+	for name, interrupt := range map[string]func(shop){
+		"failure":       func(c shop) { c.fail("crash", errInjected) },
+		"cancel":        func(c shop) { c.want("cancel", c.CancelRestore(c.Context(), "shop/uploads", "ana"), nil) },
+		"leader change": func(c shop) { c.stepDown(); c.lead() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inShop(t, dumps(), func(c shop) {
+				var release func()
+				c.damageAndRestore(func() { release = c.block("load") })
+				interrupt(c)
+				release()
+				c.advance(3 * time.Minute)
+				c.want("state", c.state(), "bad rows, bad photos; [failed failed]; 2 running")
+			})
+		})
+	}
+}
+
+func TestUnreadableBackupDoesNotStopTheStack(t *testing.T) {
+	inShop(t, dumps(), func(c shop) {
+		c.damageAndRestore(func() { c.fail("unpack", errInjected) })
+		c.want("state", c.state(), "bad rows, bad photos; [failed failed]; 2 running")
+		record, _ := c.Store.View().Stack("shop")
+		c.want("stop", record.Stop, swarm.StackStop{})
+	})
+}
+
+func TestNewLeaderFinishesTheSwitchOfAStack(t *testing.T) {
+	inShop(t, dumps(), func(c shop) {
+		var release func()
+		c.damageAndRestore(func() { release = c.block(string(swarm.SwitchToStaged)) })
+		c.stepDown()
+		release()
+		synctest.Wait()
+		c.want("between the leaders", c.state(), "bad rows, bad photos; [filling filling]; 0 running")
+		c.lead()
+		c.advance(time.Minute)
+		c.want("afterwards", c.state(), "rows, photos; [done done]; 2 running")
+	})
+}
+
+func TestStackRestoreReportsAServiceThatDoesNotRun(t *testing.T) {
+	inShop(t, dumps(), func(c shop) {
+		c.damageAndRestore(func() { c.fail("run web", errInjected) })
+		c.want("state", c.state(), "rows, photos; [done done]; 1 running")
+		c.wantError(fmt.Errorf("%s", c.Restores()[0].Problem), "does not run: shop/web: exited 1")
+	})
+}
+
+func TestStackIsNotRestoredIfAVolumeHasNoBackup(t *testing.T) {
+	inShop(t, dumps(), func(c shop) {
+		c.backUp()
+		_, err := c.RestoreStack(c.Context(), control.StackRestoreRequest{Stack: "shop"}, "ana")
+		c.wantError(err, "volume shop/uploads: no readable backup")
+		c.want("state", c.state(), "rows, photos; []; 2 running")
+	})
+}
+
+func TestRemovedPreviewLosesWhatItsRestoreSetAside(t *testing.T) {
+	inShop(t, dumps(), func(c shop) {
+		c.set("n1/1", "production's rows")
+		c.do(store.Command{PutRestore: &swarm.Restore{
+			Volume: "pr-1/data", ID: "1", Service: "pr-1/db", Node: "n1", To: "n1", Phase: swarm.RestoreDone,
+			Staging: swarm.Staging{Began: c.Store.Now(), Preview: "its log key"},
+		}})
+		c.advance(3 * restorePollInterval)
+		c.want("data that was set aside", c.get("n1/1"), "")
+	})
+}
+
+func TestOnlyTheServerOfAKnownImageIsDumped(t *testing.T) {
+	for _, c := range []struct {
+		image, target string
+		replicas      int
+		want          swarm.DatabaseType
+	}{
+		{"docker.io/library/postgres:17@sha256:00", "/var/lib/postgresql/data", 1, swarm.Postgres},
+		{"mariadb:11", "/var/lib/mysql", 1, swarm.MariaDB},
+		{"valkey/valkey", "/data", 1, swarm.Redis},
+		{"postgres:17", "/backups", 1, ""},
+		{"postgres:17", "/var/lib/postgresql/data", 3, ""},
+		{"busybox", "/var/lib/mysql", 1, ""},
+	} {
+		mounts := []swarm.Mount{{Kind: swarm.MountVolume, Source: "data", Target: c.target}}
+		service := swarm.Service{Replicas: c.replicas, Task: swarm.TaskSpec{Image: c.image, Mounts: mounts}}
+		if got := dumpType("shop", service, "shop/data"); got != c.want {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}
