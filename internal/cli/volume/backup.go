@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -33,7 +34,7 @@ func BackupCommand(a *cli.App) *cobra.Command {
 
 func backupsCommand(a *cli.App) *cobra.Command {
 	return a.ListFlags(cli.WarnIfUnknown(&cobra.Command{
-		Use: "ls [STACK/VOLUME]", Short: "List volume backups and where they are stored", Args: cobra.MaximumNArgs(1),
+		Use: "ls [STACK[/VOLUME]]", Short: "List volume backups and where they are stored", Args: cobra.MaximumNArgs(1),
 		Long: "List volume backups and where they are stored, oldest first. Backups are configured per service,\n" +
 			"with `x-gitswarm: {backup: …}` in the Compose file.",
 		Example: "  gitswarm backup ls\n  gitswarm backup ls shop/data",
@@ -43,6 +44,9 @@ func backupsCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			backups, err := queryBackups(cmd.Context(), client, url.Values{"volume": args, "refresh": {"true"}})
+			if err == nil && len(backups) == 0 && len(args) > 0 {
+				backups, err = backupsOfStack(cmd.Context(), client, strings.TrimSuffix(args[0], "/"))
+			}
 			if err != nil {
 				return err
 			}
@@ -53,11 +57,16 @@ func backupsCommand(a *cli.App) *cobra.Command {
 
 func removeBackupCommand(a *cli.App) *cobra.Command {
 	return a.ListFlags(&cobra.Command{
-		Use: "rm STACK/VOLUME BACKUP", Short: "Delete a volume backup", Args: cobra.ExactArgs(2),
-		Long: "Delete a volume backup. As long as a service has backups configured, gitswarm also deletes backups\n" +
-			"automatically when they fall outside the service's `keep:` retention policy.",
+		Use: "rm STACK[/VOLUME] BACKUP", Short: "Delete a volume backup", Args: cobra.ExactArgs(2),
+		Long: "Delete a backup of a volume or of a whole stack. As long as a service has backups configured, gitswarm\n" +
+			"also deletes backups when they fall outside the service's `keep:` retention policy.",
 		Example: "  gitswarm backup rm shop/data 20261221-031500",
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if stack, err := wholeStack(cmd.Context(), a, args[0]); err != nil {
+				return err
+			} else if stack != "" {
+				return removeStackBackup(cmd.Context(), a, stack, args[1])
+			}
 			return cli.PostAndShow(a, cmd, "/v1/volumes/backups/remove", map[string]string{"volume": args[0], "backup": args[1]})
 		},
 	})
@@ -90,6 +99,10 @@ func showBackups(a *cli.App, backups []status.Backup) {
 			size, note = "", "in progress"
 		case backup.Problem != "":
 			size, note = "", "failed: "+backup.Problem
+		case backup.Temporary:
+			note = "temporary: taken to fill another stack"
+		case backup.Set != "" && note == "":
+			note = "whole stack: " + backup.Set
 		}
 		list.Add(row(cli.OrDash(backup.Replicas), backup.Volume, backup.ID, cli.Ago(now, backup.Began), cli.OrDash(size), cli.OrDash(location(backup)),
 			cli.OrDash(formatIdentity(backup.UID, backup.Generation)), drillColumn(backup), cli.OrDash(note))...)
@@ -126,16 +139,25 @@ func drillColumn(backup status.Backup) string {
 func backupCommand(a *cli.App) *cobra.Command {
 	var cancel bool
 	cmd := a.ListFlags(&cobra.Command{
-		Use: "backup STACK/VOLUME", Short: "Back up a volume now", Args: cobra.ExactArgs(1),
-		Long: "Back up a volume now, using the `x-gitswarm: {backup: …}` settings of the service that mounts it, and\n" +
-			"wait until the backup is stored on another node or a backup target. If the settings include no dump\n" +
-			"command or database type, gitswarm will stop the service during the backup.\n\n" +
+		Use: "backup STACK[/VOLUME]", Short: "Back up a volume or a whole stack now", Args: cobra.ExactArgs(1),
+		Long: "Back up a volume now, and wait until the backup is stored on another node or a backup target. gitswarm uses\n" +
+			"the `x-gitswarm: {backup: …}` settings of the service that mounts the volume. Without them, it dumps a known\n" +
+			"database image, and archives the files of any other service. A service is stopped while its files are archived.\n\n" +
+			"With a stack, all of its volumes are backed up together, under one ID. The services whose files are archived\n" +
+			"stay stopped until the dumps have ended, so that rows and files fit each other.\n\n" +
 			"If replicas have their own copies, gitswarm backs up one after the other while the command runs.\n\n" +
 			"If a dump is already running, gitswarm waits for it to finish before it starts the new backup. Once the\n" +
 			"new backup has started, it continues even if you interrupt the command. To stop it, use --cancel.",
-		Example: "  gitswarm volume backup shop/data\n  gitswarm volume backup shop/data --cancel",
+		Example: "  gitswarm volume backup shop\n  gitswarm volume backup shop/data\n  gitswarm volume backup shop/data --cancel",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if cancel {
+			switch stack, err := wholeStack(cmd.Context(), a, args[0]); {
+			case err != nil:
+				return err
+			case stack != "" && cancel:
+				return cancelStackBackup(cmd.Context(), a, stack)
+			case stack != "":
+				return backUpStack(cmd.Context(), a, stack)
+			case cancel:
 				return cli.PostAndShow(a, cmd, "/v1/volumes/backups/cancel", map[string]string{"volume": args[0]})
 			}
 			return backUp(cmd.Context(), a, args[0])
@@ -168,6 +190,11 @@ func backUp(ctx context.Context, a *cli.App, volume string) error {
 		return fmt.Errorf("back up volume %s: %s", backup.Volume, backup.Problem)
 	}
 	made := append(otherReplicas(ctx, client, backup, earlier), backup)
+	warnAbout(a, made)
+	return a.Show(backup, func(bool) { showMade(a, made) })
+}
+
+func warnAbout(a *cli.App, made []status.Backup) {
 	for _, b := range made {
 		if offsite := b.Offsite; offsite != nil && offsite.Uploaded == nil {
 			fmt.Fprintf(a.Stderr, "warning: the backup is not on target %s yet: %s\n", offsite.Target, offsite.Problem)
@@ -176,11 +203,12 @@ func backUp(ctx context.Context, a *cli.App, volume string) error {
 			fmt.Fprintln(a.Stderr, "warning:", b.Warning)
 		}
 	}
-	return a.Show(backup, func(bool) {
-		for _, b := range made {
-			fmt.Fprintf(a.Stdout, "backup %s of volume %s%s is on %s: %s\n", b.ID, b.Volume, ofReplicas(b.Replicas), location(b), bytesize.Text(b.Size))
-		}
-	})
+}
+
+func showMade(a *cli.App, made []status.Backup) {
+	for _, b := range made {
+		fmt.Fprintf(a.Stdout, "backup %s of volume %s%s is on %s: %s\n", b.ID, b.Volume, ofReplicas(b.Replicas), location(b), bytesize.Text(b.Size))
+	}
 }
 
 // otherReplicas returns the backups that the request for last has made before it.

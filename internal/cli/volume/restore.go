@@ -42,7 +42,7 @@ func restoreCommand(a *cli.App) *cobra.Command {
 	var dryRun, cancel bool
 	var file string
 	cmd := &cobra.Command{
-		Use: "restore STACK/VOLUME [COPY]", Short: "Restore a volume from a backup, another copy or a file", Args: cobra.RangeArgs(1, 2),
+		Use: "restore STACK[/VOLUME] [COPY]", Short: "Restore a volume or a whole stack from a backup, another copy or a file", Args: cobra.RangeArgs(1, 2),
 		Long: "Bring back a volume's data. COPY is an ID that `gitswarm volume inspect` lists: that of a backup or of data\n" +
 			"that was set aside, or standby, moved or found. The default is the latest backup or, if the volume is lost,\n" +
 			"missing or deleted, its newest copy of any kind. The command first shows which copy it takes, and whether\n" +
@@ -52,6 +52,11 @@ func restoreCommand(a *cli.App) *cobra.Command {
 			"copy replace the volume, and the node keeps the previous contents for one day. If the restore fails or\n" +
 			"is canceled, the volume is unchanged. If the volume's node is lost, the service moves to another node.\n" +
 			"The restore continues even if you interrupt the command, except during an upload.\n\n" +
+			"With a stack, all of its volumes are restored together or not at all, and the command returns when the stack is\n" +
+			"healthy. COPY is then the ID of a backup of the whole stack, or of a restore to undo. --from copies another stack\n" +
+			"or environment; if that has no backup from the last day, its current data is copied while it keeps running.\n\n" +
+			"The services that depend on the data restart, after their pre_start steps and the one-shot services that they\n" +
+			"await have run on it. If one of those fails, so does the command.\n\n" +
 			"If replicas have their own data, each gets its own copy, one after the other while the command runs. If\n" +
 			"some have lost their data, only those are restored. COPY restores the replicas that it belongs to.\n\n" +
 			"If a service started again with an empty volume, for example after `gitswarm volume abandon`, the newest\n" +
@@ -60,7 +65,7 @@ func restoreCommand(a *cli.App) *cobra.Command {
 			"name one.",
 		Example: "  gitswarm volume restore shop/data --dry-run\n  gitswarm volume restore shop/data\n" +
 			"  gitswarm volume restore shop/data 20261221-031500 --node w2\n  gitswarm volume restore shop/data standby\n" +
-			"  gitswarm volume restore shop/data --file shop.sql\n  gitswarm volume restore staging/data --from shop/data",
+			"  gitswarm volume restore shop/data --file shop.sql\n  gitswarm volume restore shop\n  gitswarm volume restore staging --from shop",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 2 {
 				if request.Backup != "" || file != "" {
@@ -82,7 +87,7 @@ func restoreCommand(a *cli.App) *cobra.Command {
 	flags.StringVar(&file, "file", "", "restore the downloaded backup at `PATH`, or - for standard input")
 	flags.StringVar(&request.Node, "node", "", "node to restore the volume on (default: its current node), or the one that has COPY")
 	flags.StringVar(&request.Replicas, "replica", "", "restore only the replica with this `NUMBER`")
-	flags.StringVar(&request.From, "from", "", "restore a copy of another `STACK/VOLUME`")
+	flags.StringVar(&request.From, "from", "", "restore a copy of another `STACK/VOLUME`, or of a whole stack or environment")
 	flags.BoolVar(&request.SkipVerify, "skip-verify", false, "switch to the restored data without starting the service on it first")
 	flags.BoolVar(&request.SkipPreStart, "skip-pre-start", false, skipPreStartUsage)
 	flags.BoolVar(&request.AllowPreview, "allow-preview", false, "with --from: allow restoring into a pull request preview")
@@ -91,7 +96,7 @@ func restoreCommand(a *cli.App) *cobra.Command {
 	cmd.MarkFlagsMutuallyExclusive("cancel", "dry-run", "file")
 	cmd.MarkFlagsMutuallyExclusive("file", "backup")
 	cmd.MarkFlagsMutuallyExclusive("file", "from")
-	return a.ListFlags(cmd)
+	return orWholeStack(a, a.ListFlags(cmd))
 }
 
 // planRestore asks for a plan. For an older daemon, which restores only backups, it changes the request.

@@ -29,10 +29,10 @@ type asideRequest struct {
 func undoCommand(a *cli.App) *cobra.Command {
 	var request asideRequest
 	cmd := &cobra.Command{
-		Use: "undo STACK/VOLUME [ID]", Short: "Bring back a deleted volume, or the data from before a restore", Args: cobra.RangeArgs(1, 2),
+		Use: "undo STACK[/VOLUME] [ID]", Short: "Bring back a deleted volume, or the data from before a restore", Args: cobra.RangeArgs(1, 2),
 		Long: "Bring back data that was set aside within the last day: a volume that was deleted, pruned, abandoned or has\n" +
 			"expired, or the data that a restore or failover replaced. `gitswarm volume ls` lists such data. Without an\n" +
-			"ID, the command takes the data that was most recently in use.\n\n" +
+			"ID, the command takes the data that was most recently in use. With a stack, it undoes its last restore as a whole.\n\n" +
 			"If the volume has data now, its services stop briefly and that data is set aside in turn, so another undo\n" +
 			"brings it back. The command returns when the data is in place and its service has started.",
 		Example: "  gitswarm volume undo shop/data\n  gitswarm volume undo shop/data 20261221-031500",
@@ -45,7 +45,7 @@ func undoCommand(a *cli.App) *cobra.Command {
 	}
 	cmd.Flags().StringVar(&request.Node, "node", "", "node that has the data, if several nodes have some")
 	cmd.Flags().BoolVar(&request.SkipPreStart, "skip-pre-start", false, skipPreStartUsage)
-	return a.ListFlags(cmd)
+	return orWholeStack(a, a.ListFlags(cmd))
 }
 
 func runUndo(ctx context.Context, a *cli.App, request asideRequest) error {

@@ -1,0 +1,246 @@
+package volume
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/cli/environment"
+	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/copies"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
+	"github.com/gitswarm/gitswarm/manager/status"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+type stackRestoreRequest struct {
+	Stack        string `json:"stack"`
+	From         string `json:"from,omitempty"`
+	ID           string `json:"id,omitempty"`
+	SkipVerify   bool   `json:"skip_verify,omitempty"`
+	SkipPreStart bool   `json:"skip_pre_start,omitempty"`
+	AllowPreview bool   `json:"allow_preview,omitempty"`
+	DryRun       bool   `json:"dry_run,omitempty"`
+}
+
+// orWholeStack makes `volume restore` or `volume undo` cover a whole stack if its first argument names one.
+func orWholeStack(a *cli.App, cmd *cobra.Command) *cobra.Command {
+	ofVolume := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		text := func(flag string) string { value, _ := cmd.Flags().GetString(flag); return value } // undo lacks most flags
+		isSet := func(flag string) bool { value, _ := cmd.Flags().GetBool(flag); return value }
+		stack, err := wholeStack(cmd.Context(), a, args[0])
+		if err != nil {
+			return err
+		}
+		from, volume, _ := strings.Cut(text("from"), "/")
+		if stack == "" || volume != "" && args[0] == stack { // the volume may not exist yet
+			return ofVolume(cmd, args)
+		}
+		for _, flag := range []string{"node", "replica", "file"} {
+			if cmd.Flags().Changed(flag) || volume != "" {
+				return fmt.Errorf("%s is a whole stack, but --%s is for one volume; name it as %[1]s/VOLUME", stack, cli.Pick(volume != "", "from", flag))
+			}
+		}
+		request := stackRestoreRequest{
+			Stack: stack, From: from, ID: text("backup"), DryRun: isSet("dry-run"),
+			SkipVerify: isSet("skip-verify"), SkipPreStart: isSet("skip-pre-start"), AllowPreview: isSet("allow-preview"),
+		}
+		if len(args) > 1 && request.ID != "" {
+			return errors.New("name the backup once: as an argument or with --backup")
+		} else if len(args) > 1 {
+			request.ID = args[1]
+		}
+		client, err := a.Client()
+		switch {
+		case err != nil:
+			return err
+		case isSet("cancel"):
+			return cancelStackRestore(cmd, a, client, stack)
+		case cmd.Name() == "undo" && request.ID == "":
+			if request.ID, err = lastStackRestore(cmd.Context(), client, stack); err != nil {
+				return err
+			}
+		}
+		return restoreStack(cmd.Context(), a, client, request)
+	}
+	return cmd
+}
+
+func restoresOfStack(ctx context.Context, client *cli.Client, stack string) (restores []status.Restore, err error) {
+	err = client.Get(ctx, "/v1/volumes/restores", nil, &restores)
+	return slices.DeleteFunc(restores, func(r status.Restore) bool { return string(swarm.ServiceID(r.Volume).Stack()) != stack }), err
+}
+
+func lastStackRestore(ctx context.Context, client *cli.Client, stack string) (id string, err error) {
+	restores, err := restoresOfStack(ctx, client, stack)
+	for _, r := range restores {
+		if r.Phase == "done" {
+			id = max(id, r.Set)
+		}
+	}
+	if id == "" && err == nil {
+		err = fmt.Errorf("stack %s was not restored as a whole within the last day; to bring back one volume, name it as %[1]s/VOLUME", stack)
+	}
+	return id, err
+}
+
+// cancelStackRestore cancels one restore of the stack, which takes the rest of its set with it.
+func cancelStackRestore(cmd *cobra.Command, a *cli.App, client *cli.Client, stack string) error {
+	restores, err := restoresOfStack(cmd.Context(), client, stack)
+	if err != nil {
+		return err
+	}
+	at := slices.IndexFunc(restores, func(r status.Restore) bool { return r.Step != "" })
+	if at < 0 {
+		return fmt.Errorf("no restore of stack %s is in progress; see `gitswarm events`", stack)
+	}
+	var done control.Done
+	if err := client.Post(cmd.Context(), "/v1/volumes/restores/cancel", map[string]string{"volume": restores[at].Volume}, &done); err != nil {
+		return err
+	}
+	if restores[at].Set != "" {
+		done.Text = "canceled the restore of stack " + stack + "; no volume was changed"
+	}
+	return a.Show(done, func(bool) { fmt.Fprintln(a.Stdout, done.Text) })
+}
+
+func restoreStack(ctx context.Context, a *cli.App, client *cli.Client, request stackRestoreRequest) error {
+	const path = "/v1/volumes/restores/stack"
+	request.From = sourceStack(ctx, a, request)
+	check := request
+	check.DryRun = true
+	var plan control.StackRestore
+	if err := client.Post(ctx, path, check, &plan); err != nil {
+		return err
+	}
+	if request.DryRun {
+		return a.Show(plan, func(bool) { showStackPlan(a.Stdout, "would restore", plan, time.Now()) })
+	}
+	if plan.NeedsBackup {
+		var err error
+		if request.ID, err = backUpSource(ctx, a, client, plan); err != nil {
+			return err
+		}
+	}
+	plan = control.StackRestore{}
+	if err := client.Post(ctx, path, request, &plan); err != nil {
+		return err
+	}
+	showStackPlan(a.Stderr, "restoring", plan, time.Now())
+	restores, err := awaitStackRestore(ctx, a, client, plan)
+	if err != nil {
+		return err
+	}
+	if err := stackOutcome(plan, restores); err != nil {
+		return err
+	}
+	return a.Show(plan, func(bool) {
+		fmt.Fprintf(a.Stdout, "stack %s is restored%s\n", plan.Stack, cli.Pick(plan.Stopped, "; it is stopped → gitswarm start "+plan.Stack, " and healthy"))
+		fmt.Fprintln(a.Stderr, stackUndoAdvice(plan))
+	})
+}
+
+// sourceStack lets --from name an environment, as it does in `gitswarm promote`. A stack of that name comes first.
+func sourceStack(ctx context.Context, a *cli.App, request stackRestoreRequest) string {
+	if request.From == "" {
+		return ""
+	}
+	e, err := environment.Load(ctx, a, request.From)
+	if err != nil || slices.ContainsFunc(e.Cluster.Stacks, func(s status.Stack) bool { return s.Name == request.From }) {
+		return request.From // a removed stack, or one of another cluster, may still have backups
+	}
+	if stack, err := e.Stack(request.Stack); err == nil && stack.Name != request.Stack {
+		return stack.Name
+	}
+	return request.From
+}
+
+// backUpSource takes a temporary backup of the stack that is copied, and returns its ID. If that fails, older
+// backups will do, and the ID is empty.
+func backUpSource(ctx context.Context, a *cli.App, client *cli.Client, plan control.StackRestore) (string, error) {
+	fmt.Fprintf(a.Stderr, "%s has no backup of all volumes from the last day; copying its current data while it keeps running\n", plan.From)
+	var set control.StackBackup
+	err := client.Post(ctx, "/v1/volumes/backups/stack", stackBackupRequest{Stack: plan.From, Temporary: true}, &set)
+	switch {
+	case err == nil:
+		return set.ID, nil
+	case ctx.Err() != nil || slices.ContainsFunc(plan.Volumes, func(v control.RestoredVolume) bool { return v.Copy == "" }):
+		return "", fmt.Errorf("%w\nrun `gitswarm volume backup %s`, which stops its services as needed, and then this command again", err, plan.From)
+	}
+	fmt.Fprintf(a.Stderr, "warning: %v; using its older backups\n", err)
+	return "", nil
+}
+
+func showStackPlan(w io.Writer, verb string, plan control.StackRestore, now time.Time) {
+	for _, v := range plan.Volumes {
+		if plan.NeedsBackup {
+			fmt.Fprintf(w, "%s %s from the current data of %s, which keeps running\n", verb, v.Volume+ofReplicas(v.Replicas), v.Source)
+			continue
+		}
+		from := copies.Copy{ID: v.Copy, Kind: copies.Kind(v.Kind)}.Describe() + cli.Pick(v.Source != v.Volume, " of "+v.Source, "")
+		fmt.Fprintf(w, "%s %s on %s from %s, taken %s\n", verb, v.Volume+ofReplicas(v.Replicas), v.Node, from, cli.Ago(now, *v.Taken))
+	}
+	showSkipped(w, plan.Skipped)
+	for _, note := range plan.Notes {
+		fmt.Fprintln(w, "warning:", note)
+	}
+	fmt.Fprintf(w, "the restore stops stack %s, and sets its current data aside for a day\n", plan.Stack)
+}
+
+// awaitStackRestore polls until all restores of a set have ended, and returns them. It prints each step to stderr.
+func awaitStackRestore(ctx context.Context, a *cli.App, client *cli.Client, plan control.StackRestore) ([]status.Restore, error) {
+	shown := make(map[string]string)
+	for seen := time.Now(); ; {
+		restores, err := restoresOfStack(ctx, client, plan.Stack)
+		restores = slices.DeleteFunc(restores, func(r status.Restore) bool { return r.Set != plan.ID })
+		for _, r := range restores {
+			if name := r.Volume + ofReplicas(r.Replicas); r.Step != "" && r.Step != shown[name] {
+				shown[name] = r.Step
+				fmt.Fprintf(a.Stderr, "%s: %s\n", name, r.Step)
+			}
+		}
+		switch {
+		case len(restores) < len(plan.Volumes) && time.Since(seen) > restoreOutage:
+			return nil, errors.Join(fmt.Errorf("the result of restoring stack %s is unknown; see `gitswarm events`", plan.Stack), err)
+		case len(restores) < len(plan.Volumes):
+		case !slices.ContainsFunc(restores, func(r status.Restore) bool { return r.Step != "" }):
+			return restores, nil
+		default:
+			seen = time.Now()
+		}
+		if err := sleep.For(ctx, 500*time.Millisecond); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// stackOutcome returns an error unless all volumes are restored and the application works.
+func stackOutcome(plan control.StackRestore, restores []status.Restore) error {
+	switched := slices.ContainsFunc(restores, func(r status.Restore) bool { return r.Phase == "done" })
+	failed := slices.DeleteFunc(slices.Clone(restores), func(r status.Restore) bool { return r.Phase != "failed" })
+	if len(failed) > 0 {
+		cause := failed[max(0, slices.IndexFunc(failed, func(r status.Restore) bool { return r.Failure != string(swarm.RestoreWithSet) }))]
+		err := fmt.Errorf("restore stack %s: volume %s%s: %s", plan.Stack, cause.Volume, ofReplicas(cause.Replicas), cause.Problem)
+		if switched {
+			return fmt.Errorf("%w\nother volumes are restored, so the stack stays stopped; repeat the command, and then run `gitswarm start %s`\n%s",
+				err, plan.Stack, stackUndoAdvice(plan))
+		}
+		return fmt.Errorf("%w\nno other volume was changed", err)
+	}
+	if at := slices.IndexFunc(restores, func(r status.Restore) bool { return r.Problem != "" }); at >= 0 {
+		return fmt.Errorf("restore stack %s: %s\n%s", plan.Stack, restores[at].Problem, stackUndoAdvice(plan))
+	}
+	return nil
+}
+
+func stackUndoAdvice(plan control.StackRestore) string {
+	return fmt.Sprintf("to bring the previous data back within a day, run `gitswarm volume restore %s %s`", plan.Stack, plan.ID)
+}
