@@ -421,6 +421,12 @@ func (w *worker) lookForExit(ctx context.Context) error {
 }
 
 func (w *worker) remove(ctx context.Context) error {
+	w.mu.Lock()
+	endedWithNode := w.seen.Again
+	w.mu.Unlock()
+	if endedWithNode {
+		w.setAsideWritten()
+	}
 	ctx, cancel := whole(ctx)
 	defer cancel()
 	if err := w.agent.config.Runtime.Remove(ctx, w.id); err != nil {

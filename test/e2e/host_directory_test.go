@@ -1,0 +1,66 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestFilesOutsideVolumesAreNotLostSilently(t *testing.T) {
+	c := newImageCluster(t, 1, 1)
+	host := c.Hosts[0]
+	run := func(args ...string) string { t.Helper(); return c.on(host, 0, args...) }
+	const dir = "/mnt/db"
+	disk := filepath.Join(host.Dir, "disk")
+	must(t, os.MkdirAll(disk+"/db", 0o755))
+	must(t, os.WriteFile(disk+"/db/rows", []byte("orders"), 0o644))
+	mount := func(args ...string) {
+		t.Helper()
+		_, err := host.Exec(t.Context(), append(append([]string{"mount", "--no-mtab"}, args...), "/mnt")...)
+		must(t, err)
+	}
+	mount("--bind", disk)
+	commit := func(release int) string {
+		t.Helper()
+		must(t, c.repo.Write(map[string]string{"shop/site/index.html": "hello", "shop/compose.yaml": fmt.Sprintf(
+			"services: {db: {image: %s/app:v1, environment: {RELEASE: %d}, volumes: ['%s:/data', './site:/site'], stop_grace_period: 1s, %s}}\n",
+			c.Registry, release, dir, instant)}))
+		commit, err := c.repo.Push("release")
+		must(t, err)
+		return commit
+	}
+	run("status", "--wait", "--revision", commit(1), "--timeout", "2m")
+
+	next := t.TempDir()
+	must(t, os.WriteFile(filepath.Join(next, "compose.yaml"), fmt.Appendf(nil, "name: shop\nservices: {db: {image: %s/app:v1, volumes: ['%s:/data']}}\n", c.Registry, dir), 0o644))
+	if plan, _ := host.Run(t.Context(), "plan", next); !strings.Contains(plan, "replace") || strings.Contains(plan, "discards") {
+		t.Errorf("before anything is written, the plan is:\n%s", plan)
+	}
+	run("exec", "shop/db", "--", "/app", "write", "/site/upload", "picture")
+	c.untilPrints(host, `such as "upload"`, "plan", next)
+	run("status", "--wait", "--revision", commit(2), "--timeout", "2m")
+	c.untilPrints(host, "aside", "volume", "inspect", "shop/db.written")
+	if kept, _ := filepath.Glob(filepath.Join(host.Dir, "data/volumes/.aside/shop/db.written/*/_data/site/*")); len(kept) != 1 || filepath.Base(kept[0]) != "upload" {
+		t.Errorf("the files %q were set aside, want only the upload", kept)
+	}
+
+	must(t, host.Crash())
+	must(t, host.Boot())
+	mount("-t", "tmpfs", "tmpfs")
+	must(t, host.StartDaemon(t.Context()))
+	c.untilPrints(host, "volume abandon "+dir, "status")
+	mount("--bind", disk)
+	c.untilPrints(host, "orders", "exec", "shop/db", "--", "/app", "cat", "/data/rows")
+
+	run("stop", "shop", "--wait")
+	must(t, os.RemoveAll(disk+"/db"))
+	run("start", "shop")
+	c.untilPrints(host, "volume abandon "+dir, "status")
+	if _, err := os.Stat(disk + "/db"); err == nil {
+		t.Error("the missing directory was created")
+	}
+	run("volume", "abandon", dir)
+	run("status", "--wait", "--timeout", "2m")
+}
