@@ -90,8 +90,12 @@ func (t *term) describePlan(ctx context.Context, view *store.View, request contr
 		}
 		return node
 	}
+	mayReturn := func(c copies.Copy) bool {
+		_, member := view.Node(c.Node)
+		return member || c.Reachable
+	}
 	plan := control.PlannedRestore{
-		Restore: job.Restore, Backup: job.from.Backup, Copy: job.from, Newer: list.NewerThan(job.from), Replaces: intactOn(job.Node),
+		Restore: job.Restore, Backup: job.from.Backup, Copy: job.from, Newer: list.Where(mayReturn).NewerThan(job.from), Replaces: intactOn(job.Node),
 	}
 	for _, step := range job.next {
 		plan.Next = append(plan.Next, control.PlannedStep{Slots: step.slots, Backup: step.from.Backup, Copy: step.from, Replaces: intactOn(step.node)})

@@ -104,3 +104,13 @@ func TestRestoreNeverGuessesWhichCopyIsMeant(t *testing.T) {
 		c.want("volume", c.get("n3"), "files on n3")
 	})
 }
+
+func TestPlanDoesNotOfferTheDataOfARemovedNode(t *testing.T) {
+	inRestorable(t, dumps(), func(c restorable) {
+		c.do(store.Command{PutNode: &swarm.Node{ID: "n1", State: swarm.NodeDown}})
+		c.do(store.Command{RemoveNode: new(swarm.NodeID("n1"))})
+		plan, err := c.PlanRestore(c.Context(), control.RestoreRequest{Volume: "shop/data"})
+		c.want("error", err, nil)
+		c.want("newer copies", len(plan.Newer), 0)
+	})
+}
