@@ -100,3 +100,12 @@ func (p *protected) discountEmptyCopies(view *Protection) {
 	}
 	view.Newest = view.Backup
 }
+
+// tookAnonymousVolumes reports whether the anonymous volumes of a service with a standby copy have followed it
+// from a node, or are about to.
+func (p *protected) tookAnonymousVolumes(from swarm.NodeID) bool {
+	return slices.ContainsFunc(p.Tasks[p.stack.Name], func(t swarm.Task) bool {
+		own := slices.ContainsFunc(p.standbyOf, func(service swarm.Service) bool { return service.Name == t.Service.Name() })
+		return own && t.LineageMove != nil && t.LineageMove.From == from && t.LineageMove.Stage != swarm.LineageSkipped
+	})
+}

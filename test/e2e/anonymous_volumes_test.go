@@ -48,7 +48,7 @@ func TestImageVolumeLastsAsLongAsItsService(t *testing.T) {
 	w.until("the data is deleted with the service", func() bool { return copies() == 0 })
 }
 
-func TestAnonymousVolumeSurvivesARebootButDoesNotPinItsReplica(t *testing.T) {
+func TestAnonymousVolumeSurvivesARebootAndMovesWithItsReplica(t *testing.T) {
 	c := newImageCluster(t, 2, 1)
 	manager, worker := c.Hosts[0], c.Hosts[1]
 	run := func(args ...string) string { t.Helper(); return c.on(manager, 0, args...) }
@@ -66,11 +66,11 @@ func TestAnonymousVolumeSurvivesARebootButDoesNotPinItsReplica(t *testing.T) {
 	}
 	moveTo := func(to, from *lab.Host) {
 		t.Helper()
-		run("node", "drain", from.Name)
+		run("node", "drain", from.Name, "--wait")
 		c.until("the replica runs on "+to.Name, func() bool { return len(running(t, to)) == 1 && len(running(t, from)) == 0 })
 		run("status", "--wait", "--timeout", "2m")
 		run("node", "activate", from.Name)
-		if text, found := note(); found {
+		if text, _ := note(); !strings.Contains(text, "kept") {
 			t.Errorf("on %s, the replica has %q", to.Name, text)
 		}
 	}
@@ -99,5 +99,9 @@ func TestAnonymousVolumeSurvivesARebootButDoesNotPinItsReplica(t *testing.T) {
 	c.until("the data is there after a drain that keeps volumes", func() bool { _, found := note(); return found })
 
 	moveTo(worker, manager)
-	moveTo(manager, worker)
+	run("exec", "shop/db", "--", "/app", "write", "/rows/note", "changed")
+	run("volume", "move", "shop/db.1", manager.Name)
+	if text, _ := note(); !strings.Contains(text, "changed") || len(running(t, worker)) > 0 {
+		t.Errorf("back on %s, the replica has %q", manager.Name, text)
+	}
 }

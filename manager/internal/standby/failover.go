@@ -96,7 +96,8 @@ func dataRisks(view *store.View, v swarm.KeptVolume) (risks []string) {
 // dataOutside returns a service whose main data is in none of the group's volumes, and the path of that data.
 func (g Group) dataOutside(view *store.View) (swarm.ServiceID, string) {
 	for _, service := range g.Services {
-		if data := unprotected.Data(view.Tasks(service.Stack), service.ID(), g.Node); data.IsMainData() {
+		data := unprotected.Data(view.Tasks(service.Stack), service.ID(), g.Node)
+		if follows := !data.Layer && !isLost(view, g.Node); data.IsMainData() && !follows { // a node that is up hands over anonymous volumes
 			return service.ID(), data.Path
 		}
 	}

@@ -20,7 +20,7 @@ func (c *Controller) AnonymousVolumesOn(ctx context.Context, node swarm.NodeID) 
 	defer cancel()
 	movable := placement.MovesLineages(view.Nodes(), node)
 	for _, data := range placement.AnonymousDataOn(view, node, c.state.Viewer(ctx, view)) {
-		if movable && c.agents.Standby != nil {
+		if movable && c.agents.Standby != nil && !state.IsLost(view, node) {
 			if size, _, err := c.agents.Standby.MeasureVolume(measuring, node, swarm.LineageVolume(data.Lineage)); err == nil && size == 0 {
 				continue
 			}
