@@ -46,11 +46,17 @@ func checkReplicaMove(view *store.View, stackView reconciler.View, next swarm.Ta
 	current, _ := view.Task(next.Replaces)
 	from, _ := view.Node(current.Node)
 	_, hasData := service.AnonymousData()
+	tiedSidecar := slices.IndexFunc(stackView.Accepted.Services, func(other swarm.Service) bool {
+		return other.Task.Beside() == service.Name && (other.WritesFolders() || len(placement.MountedVolumes(next.Service.Stack(), other)) > 0)
+	})
 	switch nodes := view.Nodes(); {
 	case !hasData || len(placement.MountedVolumes(next.Service.Stack(), service)) > 0:
 		return errors.New("it is neither a volume nor a replica that has one; `gitswarm volume ls` lists both")
 	case service.WritesFolders():
 		return errors.New("it also writes to bind mounts, whose data would stay on its node")
+	case tiedSidecar >= 0:
+		return fmt.Errorf("%s shares its namespaces and has other data on its node; move both with `gitswarm node drain %s`",
+			stackView.Accepted.Services[tiedSidecar].Name, state.Hostname(view, from.ID))
 	case from.State != swarm.NodeReady:
 		return fmt.Errorf("its node %s is %s; start it", state.Hostname(view, from.ID), from.State)
 	case !placement.MovesLineages(nodes, from.ID) || !placement.MovesLineages(nodes, next.Node):
