@@ -33,6 +33,9 @@ func references(cmd *cobra.Command, args []string) (refs []reference) {
 		if at := strings.IndexAny(word, ":="); at >= 0 {
 			name, _, _ = strings.Cut(arg, word[at:at+1])
 		}
+		if strings.Contains(word, "STACK[/VOLUME") {
+			name = strings.TrimSuffix(arg, "/")
+		}
 		if strings.Contains(word, "STACK/NAME") {
 			name, _, _ = strings.Cut(arg, "/")
 		}
@@ -46,7 +49,11 @@ func references(cmd *cobra.Command, args []string) (refs []reference) {
 			values, set = list.GetSlice(), func(string) {} // the API resolves these
 		}
 		for _, value := range values {
-			refs = append(refs, reference{kinds: flagKinds(cmd, flag), name: value, set: set, flag: true})
+			kinds := flagKinds(cmd, flag)
+			if slices.Equal(kinds, []kind{volume, stack}) && !strings.ContainsAny(value, "/_") { // it may also be an environment
+				kinds = []kind{stack, volume}
+			}
+			refs = append(refs, reference{kinds: kinds, name: value, set: set, flag: true})
 		}
 	})
 	return slices.DeleteFunc(refs, func(r reference) bool {
@@ -81,6 +88,8 @@ func kindsOf(cmd *cobra.Command, placeholder string) (kinds []kind) {
 		switch word = strings.Trim(word, "[]…"); {
 		case word == "STACK/VOLUME":
 			kinds = append(kinds, volume)
+		case word == "STACK[/VOLUME":
+			kinds = append(kinds, volume, stack)
 		case strings.HasPrefix(word, "STACK/SERVICE"), word == "FROM", word == "TO":
 			kinds = append(kinds, service)
 		case strings.HasPrefix(word, "STACK[/SERVICE"):

@@ -87,7 +87,7 @@ func restoreCommand(a *cli.App) *cobra.Command {
 	flags.StringVar(&file, "file", "", "restore the downloaded backup at `PATH`, or - for standard input")
 	flags.StringVar(&request.Node, "node", "", "node to restore the volume on (default: its current node), or the one that has COPY")
 	flags.StringVar(&request.Replicas, "replica", "", "restore only the replica with this `NUMBER`")
-	flags.StringVar(&request.From, "from", "", "restore a copy of another `STACK/VOLUME`, or of a whole stack or environment")
+	flags.StringVar(&request.From, "from", "", "restore a copy of another `STACK[/VOLUME]`, or of the same stack in another environment")
 	flags.BoolVar(&request.SkipVerify, "skip-verify", false, "switch to the restored data without starting the service on it first")
 	flags.BoolVar(&request.SkipPreStart, "skip-pre-start", false, skipPreStartUsage)
 	flags.BoolVar(&request.AllowPreview, "allow-preview", false, "with --from: allow restoring into a pull request preview")

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -15,13 +16,16 @@ import (
 )
 
 // wholeStack returns the stack that an argument names, or "" if it names a volume. A name without a slash is a
-// volume of the cluster if there is or was one. STACK/ always names the stack.
+// stack only if no volume of the cluster has or had that name. STACK/ always names the stack.
 func wholeStack(ctx context.Context, a *cli.App, arg string) (string, error) {
 	name, volume, slash := strings.Cut(arg, "/")
 	if slash && volume != "" || name == "" {
 		return "", nil
 	} else if slash {
 		return name, nil
+	}
+	if err := a.Get(ctx, "/v1/stacks/"+url.PathEscape(name), nil, new(status.Stack)); isNotFound(err) {
+		return "", nil
 	}
 	type named struct{ ID, Volume string }
 	for _, path := range []string{"/v1/volumes", "/v1/volumes/backups", "/v1/volumes/aside"} {
