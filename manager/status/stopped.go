@@ -53,7 +53,10 @@ func isFinalBackup(r swarm.StackRecord, policy swarm.BackupPolicy, b swarm.Backu
 }
 
 func (s Snapshot) stoppedProblem(r swarm.StackRecord) Problem {
-	if r.Stop.Restore != "" {
+	willStart := func(restore swarm.Restore) bool {
+		return r.Stop.Restore != "" && restore.Staging.Set == r.Stop.Restore && restore.Service.Stack() == r.Name && !restore.Phase.Ended()
+	}
+	if slices.ContainsFunc(s.Restores, willStart) {
 		text := "stopped " + s.age(r.Stop.At) + " ago to restore its volumes, and starts again by itself"
 		return Problem{Code: codeStackStopped, Since: r.Stop.At, Subject: string(r.Name), Text: text, Command: "gitswarm volume restore " + string(r.Name) + " --cancel"}
 	}

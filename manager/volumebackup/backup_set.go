@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -42,13 +43,13 @@ func (m *Controller) BackUpStack(ctx context.Context, request control.StackBacku
 	plans, done := make(chan control.StackBackup, 1), make(chan error, 1)
 	err := m.runOnLeader(ctx, func(ctx context.Context, t *term) error {
 		set, plan, err := t.planBackupSet(ctx, t.Store.View(), request)
-		if plans <- plan; err != nil || request.DryRun {
+		if err != nil || request.DryRun {
+			plans <- plan
 			return err
 		}
 		t.jobs.Go(func() {
 			err := t.runBackupSet(ctx, set, by)
 			plan.ID = set.id
-			<-plans
 			plans <- plan
 			done <- err
 		})
@@ -271,10 +272,12 @@ func (t *term) keptForSet(ctx context.Context, view *store.View, b swarm.Backup,
 	if b.Set == "" || !b.Good() {
 		return false
 	}
-	return slices.ContainsFunc(view.Backups(), func(other swarm.Backup) bool {
-		if !b.SameSet(other) || !other.Good() {
-			return false
-		}
+	set := slices.DeleteFunc(view.Backups(), func(other swarm.Backup) bool { return !b.SameSet(other) || !other.Good() })
+	configured := slices.Collect(maps.Values(volumeOf))
+	if slices.ContainsFunc(set, func(other swarm.Backup) bool { return !slices.Contains(configured, other.Volume) }) {
+		return true
+	}
+	return slices.ContainsFunc(set, func(other swarm.Backup) bool {
 		s, err := t.target(ctx, view, other.Volume)
 		isOther := func(expired swarm.Backup) bool { return expired.ID == other.ID }
 		return err != nil || inUse(view, other) || irreplaceable(view, other) || !slices.ContainsFunc(t.expired(view, s, volumeOf), isOther)

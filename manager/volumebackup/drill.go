@@ -46,7 +46,7 @@ func (t *term) beginRequestedDrill(ctx context.Context, volume swarm.VolumeID, i
 		return swarm.Restore{}, errors.New("a manager runs an older build that does not support restore drills; run `gitswarm cluster upgrade`")
 	}
 	view := t.Store.View()
-	s, err := t.target(ctx, view, volume)
+	s, err := t.requestedTarget(ctx, view, volume)
 	if err != nil {
 		return swarm.Restore{}, err
 	}

@@ -197,7 +197,7 @@ func (t *term) judgeClient(view *store.View, service swarm.Service, tasks []swar
 		replica swarm.Replica
 		step    string
 	}
-	failures, works := make(map[attempt]int), make(map[swarm.Replica]bool)
+	failures, works := make(map[attempt]int), make(map[attempt]bool)
 	state = clientState{err: errors.New("it has not started"), migration: oneShot}
 	for _, task := range tasks {
 		key, now := attempt{replica: task.Replica()}, task.Status.State
@@ -206,20 +206,20 @@ func (t *term) judgeClient(view *store.View, service swarm.Service, tasks []swar
 		}
 		switch {
 		case task.Created.Before(mark.At): // a service that has finished is not started again
-			works[key.replica] = key.step == "" && !oneShot && service.Completed([]swarm.Task{task})
+			works[key] = !oneShot && service.Completed([]swarm.Task{task})
 		case now.Live():
 			state.active = state.active || nodeReady(view, task.Node)
 			state.migration = state.migration || key.step != ""
 			if key.step == "" && isReplica(task) {
 				steady := now == swarm.TaskHealthy && nodeReady(view, task.Node) && t.Store.Now().Sub(task.Status.Healthy) >= verifyTime
-				works[key.replica] = steady && !oneShot
+				works[key] = steady && !oneShot
 			}
 			if task.Node == "" && task.Status.Message != "" {
 				state.err = errors.New(task.Status.Message)
 			}
 		case now == swarm.TaskComplete && (key.step != "" || oneShot || service.Completed([]swarm.Task{task})):
 			delete(failures, key)
-			works[key.replica], state.migration = key.step == "", oneShot
+			works[key], state.migration = true, oneShot
 		case task.Excused == "" && (key.step != "" || task.Desired <= swarm.DesiredRun), key.step != "" && now == swarm.TaskStopped:
 			failures[key]++
 			state.err, state.migration = exitError(task.ID, task.Status), oneShot || key.step != ""
@@ -231,8 +231,8 @@ func (t *term) judgeClient(view *store.View, service swarm.Service, tasks []swar
 			}
 		}
 	}
-	for _, ok := range works {
-		if ok {
+	for key, ok := range works {
+		if ok && key.step == "" {
 			wanted--
 		}
 	}

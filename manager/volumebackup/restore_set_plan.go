@@ -162,7 +162,9 @@ func replacedCopies(view *store.View, restores []swarm.Restore, volume swarm.Vol
 		}
 		// The restore's own node keeps the data under the restore's ID. Any other node chooses an ID by itself.
 		c, found := list.Where(func(c copies.Copy) bool { return c.Node == r.Node && (c.ID == r.ID || r.Node != r.To) }).ForUndo()
-		if !found {
+		if !found && r.Before.UID == "" && r.Node == r.To {
+			return nil, skipError{errors.New("it had no data before that restore")}
+		} else if !found {
 			return nil, fmt.Errorf("no data from before the restore is set aside; see `gitswarm volume inspect %s`", view.VolumeName(volume).Shown())
 		}
 		replaced = append(replaced, c)
@@ -211,8 +213,11 @@ func (t *term) planCopy(ctx context.Context, view *store.View, p *setPlan, volum
 
 // startsAlone reports whether a service can be expected to become healthy while the rest of its stack is stopped.
 func startsAlone(d stackData, service swarm.Service) bool {
-	otherDatabase := slices.ContainsFunc(d.services, func(s swarm.Service) bool { return s.Name != service.Name && isDatabase(s) })
-	return len(service.DependsOn) == 0 && (isDatabase(service) || !otherDatabase)
+	frontend := len(service.Routes) > 0 || len(service.Ports) > 0
+	mayNeed := func(s swarm.Service) bool {
+		return s.Name != service.Name && (isDatabase(s) || frontend && len(ownership.Mounted(d.record.Name, s.Task)) > 0)
+	}
+	return len(service.DependsOn) == 0 && (isDatabase(service) || !slices.ContainsFunc(d.services, mayNeed))
 }
 
 // addNotes says where the chosen copies may not be what a user expects.

@@ -252,3 +252,23 @@ func TestOnlyTheServerOfAKnownImageIsDumped(t *testing.T) {
 		}
 	}
 }
+
+func TestClientIsJudgedByItsReplicasAndNotByItsSteps(t *testing.T) {
+	inCluster(t, dumps(), func(c *cluster) {
+		mark := swarm.RestoreMark{Index: 1, At: c.Store.Now().Add(-time.Hour)}
+		task := func(state swarm.TaskState, run *swarm.Run) swarm.Task {
+			status := swarm.TaskStatus{State: state, Healthy: mark.At}
+			return swarm.Task{Service: "shop/web", Slot: 1, Node: "n1", Created: mark.At, Desired: swarm.DesiredRun, Run: run, Status: status}
+		}
+		judge := func(tasks ...swarm.Task) string {
+			state := c.current.judgeClient(c.Store.View(), swarm.Service{}, tasks, mark, 1, false)
+			return fmt.Sprintf("works %t, failed %t, migration %t", state.err == nil, state.failed, state.migration)
+		}
+		step := &swarm.Run{Step: "web.pre_start[0]"}
+		waiting, failed, completed := task(swarm.TaskPrepared, nil), task(swarm.TaskFailed, step), task(swarm.TaskComplete, step)
+		c.want("after one failure", judge(waiting, failed), "works false, failed false, migration true")
+		c.want("after three", judge(waiting, failed, failed, failed), "works false, failed true, migration true")
+		c.want("before the replica runs", judge(waiting, failed, completed), "works false, failed false, migration false")
+		c.want("once it runs", judge(task(swarm.TaskHealthy, nil), failed, completed), "works true, failed false, migration false")
+	})
+}

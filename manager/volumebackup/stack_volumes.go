@@ -95,7 +95,7 @@ func (t *term) requestedTarget(ctx context.Context, view *store.View, volume swa
 	}
 	stack, users, err := t.mountingStack(ctx, view, volume)
 	if err != nil || len(users) == 0 {
-		return s, cmp.Or(err, errors.New("no service mounts it as a node-local volume; see `gitswarm volume ls`"))
+		return s, cmp.Or(err, errors.New("no service mounts it as a node-local volume; see `gitswarm volume ls` and `gitswarm status`"))
 	}
 	writes := func(s swarm.Service) bool {
 		return slices.ContainsFunc(s.Task.Mounts, func(m swarm.Mount) bool { return m.WrittenData(stack) == string(volume) })
