@@ -92,6 +92,9 @@ const maxDependencyDepth = 3
 // replicaCause blames the node that a replica last ran on, unless a later task has served or failed elsewhere.
 func (s Snapshot) replicaCause(history []swarm.Task) string {
 	for _, task := range slices.Backward(history) {
+		if s.lacksDirectory(task) {
+			return s.lostNodeCause(task.DataNode)
+		}
 		if s.awaitsDirectory(task) {
 			return problemID(codeHostDirectoryMissing, string(task.Service.Stack()))
 		}

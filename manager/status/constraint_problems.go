@@ -159,7 +159,8 @@ func (s Snapshot) roomOption(r swarm.StackRecord, v swarm.KeptVolume) (option Op
 		refuses := func(service swarm.Service) bool {
 			changed, stays := next.Service(service.Name)
 			fits := service.Fits(node) || stays && changed.Fits(node)
-			return !fits || taken && (!canShare || service.MaxPerNode == 1)
+			mustRun := service.Quorum != "" && !r.IsStopped() // the restore would have to stop the member that is there
+			return !fits || taken && (!canShare || mustRun || service.MaxPerNode == 1)
 		}
 		switch {
 		case node.State == swarm.NodeDown || slices.ContainsFunc(users, refuses):

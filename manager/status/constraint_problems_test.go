@@ -73,4 +73,8 @@ func TestRestoreIsNotSuggestedWithoutANodeForIt(t *testing.T) {
 	if got := commandsOf(e.lostVolumeProblems()[0]); summarize(got[1]) != "backup" {
 		t.Errorf("got %q, want a restore, because replicas with a directory each can share a node", got)
 	}
+	e.db().Quorum = "db"
+	if got := commandsOf(e.lostVolumeProblems()[0]); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q, because a second member must not stop for the restore", got, want)
+	}
 }

@@ -76,6 +76,9 @@ func (s Snapshot) rejectionProblems() []Problem {
 		if latest := current[key.service]; latest.Spec != task.Spec && latest.Created.After(task.Created) {
 			continue
 		}
+		if s.lacksDirectory(task) { // the node is not at fault; see lostDirectoryProblems
+			continue
+		}
 		if rejectedByNode(task) && key.node != "" && s.there(key.node) && s.Now.Sub(task.Status.Since) < rejectionTTL && !s.pinnedElsewhere(key.service, key.node) {
 			texts[key.node] = append(texts[key.node], fmt.Sprintf("%s %s ago: %s", key.service, Ago(s.Now.Sub(task.Status.Since)), task.Status.Message))
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/gitswarm/gitswarm/internal/copies"
+	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -43,7 +44,7 @@ func (s Snapshot) removalWarning(list copies.List, c copies.Copy, references *ow
 	case c.Kind == copies.Live:
 		return fmt.Sprintf("volume %s of a removed stack was on %s", name, node)
 	case c.Kind == copies.Aside:
-		return fmt.Sprintf("copy %s of volume %s was set aside on %s, and can no longer be restored", c.ID, name, node)
+		return fmt.Sprintf("%s had %s, of volume %s, which can no longer be restored", node, c.Describe(), name)
 	case c.Kind == copies.Backup:
 		text := s.backupRemovalWarning(list, c)
 		if text != "" && len(live) > 0 {
@@ -65,6 +66,9 @@ func (s Snapshot) backupRemovalWarning(list copies.List, b copies.Copy) string {
 		return ""
 	}
 	name, node := s.shown(b.Volume), s.Hostname(b.Node)
+	if len(list.OfKind(copies.Live)) > 1 && b.Slots != "" {
+		name += " (" + volumeslots.Describe(b.Slots) + ")"
+	}
 	if next, ok := backups.Usable().Where(func(c copies.Copy) bool { return c.Node != b.Node || isOffsite(c) }).Newest(); ok {
 		return fmt.Sprintf("the newest backup of volume %s was only on %s, and the next one is %s old", name, node, s.age(next.Taken))
 	}
