@@ -28,7 +28,7 @@ var copyRecordReaders = map[string][]string{
 		"manager/store/", "manager/dispatcher/assign.go", "nodeagent/", "internal/offsite/layout.go", "manager/internal/backuptarget/",
 		"manager/volumebackup/node_import.go", "manager/volumebackup/undo.go",
 	},
-	"run backups and drills, or wait for them": in("manager/volumebackup/", "backup.go", "budget.go", "cancel.go", "drill.go", "drill_result.go",
+	"run backups and drills, or wait for them": in("manager/volumebackup/", "backup.go", "backup_set.go", "budget.go", "cancel.go", "drill.go", "drill_result.go",
 		"schedule.go", "source.go", "volumebackup.go", "write.go",
 	),
 	"upload, relocate and delete backups": in("manager/volumebackup/", "identity.go", "loss.go", "offsite.go", "offsite_upkeep.go", "policy.go",
