@@ -82,7 +82,7 @@ func (w *world) checkPolicy(s event, c *command) {
 	}
 	requested := c.is("restart", "scale", "start", "run") && stackOf(c.target()) == s.stack() && !w.outage && w.overlap == nil &&
 		!w.continuesRollout(s)
-	checksRestore := c.is("volume restore", "backup verify") && len(w.specs[s.service()]) > 0
+	checksRestore := c.is("volume restore", "backup verify", "volume open") && len(w.specs[s.service()]) > 0
 	replica := s.oneOff || checksRestore || slices.Contains(w.specs[s.service()], s.spec()) || !w.before.atRest(s.stack()) && len(w.before.of(s.service())) == 0 && w.isUnchanged(s.stack())
 	granted := w.grants[s.stack()]
 	if w.applies("policy", skipIf(!granted && c.is("policy revoke"), "the grant was revoked during the step"),

@@ -84,6 +84,9 @@ func pushImages(c cluster) {
 // oneOffCommand is what `run` and pre_start execute.
 var oneOffCommand = []string{"/busybox", "true"}
 
+// listCommand prints the rows of a database.
+var listCommand = []string{"/busybox", "ls", "/data"}
+
 // container is a running container, as its process sees itself.
 type container struct {
 	id, node   string

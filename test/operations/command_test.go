@@ -2,6 +2,7 @@ package operations
 
 import (
 	"cmp"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -85,7 +86,10 @@ func (w *world) run(in invocation) *command {
 	if c.is("volume failover") {
 		c.args = append(slices.Clone(c.args), "--timeout", w.pace.busy.String())
 	}
-	if dataCommands[c.name] != nil {
+	if c.is("backup download") {
+		os.Remove(c.flag("-o"))
+	}
+	if dataCommands[c.name] != nil || c.is("backup download", "volume open") {
 		w.survey()
 	}
 	w.label = c.name
@@ -101,6 +105,9 @@ func (w *world) run(in invocation) *command {
 	w.checkSecrecy(c.args, c.text())
 	if c.is("plan") && c.has("--without") {
 		w.checkPrediction(c)
+	}
+	if c.is("backup download") && c.exit == 0 {
+		w.checkDownload(c)
 	}
 	if c.is("var get") && w.previews != nil {
 		w.checkValueRead(c)
@@ -177,6 +184,16 @@ func (w *world) expand(c *command) (args []string) {
 		case word == "BUCKET":
 			args = append(args, w.bucketFlags(args[len(args)-1])...)
 			continue
+		case len(word) == 5 && strings.HasPrefix(word, "COPY"):
+			named := w.inspectedCopy(args[len(args)-1], int(word[4]-'0'))
+			if args = append(args, named...); named == nil {
+				return nil
+			}
+			continue
+		case word == "SET":
+			word = w.data.lastStackState(args[len(args)-1], func(s stackState) bool { return !s.replaced }).id
+		case word == "FILE":
+			word = filepath.Join(w.dir, "download")
 		case word == "ASIDE":
 			word = w.oldestAside(w.data.onDisk(args[len(args)-1]))
 		case word == "BACKUP":
@@ -320,6 +337,9 @@ func (w *world) runSuggested(where invocation, args []string, blocked ...string)
 			name, _ := splitCommand(remedy)
 			return slices.Contains(readOnly, name) || slices.Contains(tried, strings.Join(remedy, " "))
 		})
+		if len(remedies) == 0 && w.returnBlamedNode(c) {
+			continue
+		}
 		if len(remedies) == 0 || len(tried) > maxRemedies {
 			w.failSuggestion(c)
 			break

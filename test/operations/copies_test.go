@@ -90,6 +90,14 @@ func (l copyList) on(place string) copyList {
 	return l.where(func(c dataCopy) bool { return place == "" || c.place == place })
 }
 
+// preferring returns the copies on a node if it has any. Otherwise, --node only says where a restore goes.
+func (l copyList) preferring(node string) copyList {
+	if len(l.on(node)) == 0 {
+		return l
+	}
+	return l.on(node)
+}
+
 func (l copyList) withRows() copyList {
 	return l.where(func(c dataCopy) bool { return len(c.rows) > 0 })
 }

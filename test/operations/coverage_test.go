@@ -59,7 +59,9 @@ func TestEveryCommandIsGeneratedOrExcluded(t *testing.T) {
 	for _, op := range slices.Concat(operations, offsiteOperations, previewOperations, copyOperations, bucketOperations) {
 		for _, args := range op.commands() {
 			name, _ := splitCommand(args)
-			generated = append(generated, name)
+			if name != "backup download" { // it changes nothing, and provides the file for a restore
+				generated = append(generated, name)
+			}
 		}
 	}
 	for _, name := range allCommands() {

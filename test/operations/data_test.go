@@ -30,7 +30,8 @@ type data struct {
 	expected  map[string]expectation // until a database has run on the result of a command
 	permitted map[string]expectation // what lost data may come back as
 
-	removed map[string]bool // "VOLUME ID" of the backups that the user deleted; a node that is down still has them
+	stackStates []stackState
+	removed     map[string]bool // "VOLUME ID" of the backups that the user deleted; a node that is down still has them
 }
 
 // ledger is what one database must see.
@@ -128,6 +129,7 @@ func (w *world) checkData(c *command) {
 	w.checkCopies(c)
 	w.survey()
 	w.checkAdvice()
+	w.checkLists()
 	maps.DeleteFunc(w.data.consents, func(place string, _ bool) bool {
 		return !slices.ContainsFunc(w.running, func(c container) bool { return c.place() == place && w.awaitsChange(c) })
 	})

@@ -30,6 +30,7 @@ var followUps = map[string]func(*world, *command){
 		}
 	},
 	"backup target add": (*world).noteTarget, "backup target set": (*world).noteTarget, "backup target rm": (*world).noteTarget,
+	"volume backup": (*world).noteStackState, "volume open": (*world).checkOpened,
 	"backup rm": func(w *world, c *command) {
 		if c.exit == 0 {
 			w.data.removed[w.data.onDisk(c.target())+" "+backupTime.FindString(c.operand(1))] = true
@@ -196,9 +197,16 @@ var effects = map[string]func(*world, *command) string{
 	},
 	"volume backup": func(w *world, c *command) string {
 		w.checkStillRunning()
-		return unless(backupID.MatchString(w.quietly("backup", "ls", c.target()).stdout), "no backup is listed") + madeCopy(backup)(w, c)
+		listed := w.coversStack(c) || backupID.MatchString(w.quietly("backup", "ls", c.target()).stdout)
+		return unless(listed, "no backup is listed") + madeCopy(backup)(w, c)
 	},
-	"volume sync":     func(w *world, c *command) string { return keepsServices(w, c) + madeCopy(standby)(w, c) },
+	"volume sync": func(w *world, c *command) string { return keepsServices(w, c) + madeCopy(standby)(w, c) },
+	"volume open": func(w *world, c *command) string {
+		return each(w.before.running, "was replaced", func(k container) bool {
+			undisturbed := w.before.atRest(k.stack()) && k.volume == w.data.onDisk(c.target()) && w.skipInOverlap() == ""
+			return !undisturbed || slices.Contains(w.ids(k.service()), k.id)
+		})
+	},
 	"volume restore":  keepsServices,
 	"volume failover": keepsServices, "volume undo": keepsServices, "volume adopt": keepsServices, "stack rebalance": keepsServices,
 	"leave": keepsServices, "node rm": keepsServices, "cluster rotate-ca": keepsServices, "cluster set": keepsServices,

@@ -21,6 +21,10 @@ var copyOperations = []operation{
 	{4, multiNode, "gitswarm volume backup {protected}"},
 	{6, multiNode, "gitswarm volume restore {restorable}"},
 	{2, multiNode, "gitswarm volume restore {restorable} BACKUP"},
+	{6, multiNode, "gitswarm volume restore {protected|lost|set-aside} COPY{1|2|3|4}"},
+	{2, multiNode, "gitswarm backup download {=restorable} -o FILE\ngitswarm volume restore {=restorable} --file FILE"},
+	{1, multiNode, "gitswarm volume open {restorable} -- /busybox ls /data"},
+	{2, multiNode, "gitswarm volume open {protected|lost} COPY{1|2|3|4} -- /busybox ls /data"},
 	{8, multiNode, "gitswarm volume undo {set-aside}"},
 	{2, multiNode, "gitswarm volume undo {set-aside} ASIDE"},
 	{4, multiNode, "gitswarm volume restore {=restorable}\npower-on {down}\ngitswarm volume undo {=restorable}"},
@@ -29,7 +33,15 @@ var copyOperations = []operation{
 	{1, multiNode, "gitswarm volume move {lost} {node}"},
 	{1, multiNode, "gitswarm node drain {=node} --yes\ngitswarm node activate {=node}"},
 	{1, multiNode, "gitswarm node drain {down} --yes"},
-	{1, multiNode, "gitswarm {stop|start} shop --wait"},
+	{1, multiNode, "gitswarm stop shop --wait"},
+	{1, multiNode, "gitswarm start shop --wait"},
+
+	{2, multiNode, "gitswarm volume backup {stack}"},
+	{3, multiNode, "gitswarm volume restore {stack}"},
+	{2, multiNode, "gitswarm volume backup {=stack}\ngitswarm volume restore {=stack} SET"},
+	{1, multiNode, "gitswarm volume restore {=stack}\ngitswarm volume undo {=stack}"},
+	{1, multiNode, "commit staging on\ngitswarm source add --env staging --yes"},
+	{6, multiNode, "gitswarm volume restore {staged}"},
 }
 
 // bucketOperations change between two backup targets.
@@ -92,6 +104,13 @@ func (g *generator) fromCopies(kind string) (list []string) {
 	switch kind {
 	case "down":
 		return g.down
+	case "staged":
+		for _, st := range g.status.Stacks {
+			if source, staged := strings.CutSuffix(st.Name, stagingSuffix); staged {
+				list = append(list, st.Name+" --from "+source)
+			}
+		}
+		return list
 	case "target", "spare-bucket":
 		return slices.DeleteFunc(slices.Clone(bucketNames), func(name string) bool { return g.targets[name] != (kind == "target") })
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"regexp"
 	"runtime/debug"
@@ -13,6 +14,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
@@ -43,6 +45,7 @@ func TestMain(m *testing.M) {
 	defer os.RemoveAll(home)
 	isolateCLI(home)
 	setBucketDialer(dialS3)
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGWINCH) // the runtime's signal goroutine must not begin in a bubble
 	m.Run()
 	if path := os.Getenv(tallyEnv); path != "" {
 		total.save(path)

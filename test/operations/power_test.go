@@ -30,7 +30,7 @@ func (w *world) powerOff(node string) {
 		if h.node != node {
 			continue
 		}
-		if h.stranded = append(h.stranded, node); w.failsOver(files) {
+		if h.stranded = append(h.stranded, node); !strings.HasPrefix(files, "/") && w.failsOver(files) {
 			// A sync that was committed just now may still bring the copy up to date.
 			copies := slices.Concat(w.data.copies[files].ofKind(standby), w.unchanged(files))
 			w.data.permitted[files] = expectation{"copy of failover", "an automatic failover uses the standby copy", copies}
@@ -73,6 +73,20 @@ func (w *world) powerOn(node string) {
 	}
 	w.counts["nodes that returned"]++
 	w.awaitNode(node, swarm.NodeReady)
+}
+
+// returnBlamedNode boots a node that a failed command has named as the reason. That is no remedy for a command
+// that recovers data, which is suggested because the node is gone.
+func (w *world) returnBlamedNode(c *command) bool {
+	at := slices.IndexFunc(w.down, func(node string) bool { return names(c.stderr, node) })
+	if at < 0 || dataCommands[c.name] != nil {
+		return false
+	}
+	w.logf("  power-on %s", w.down[at])
+	w.label = "power-on"
+	w.counts["suggestions repeated after a node returned"]++
+	w.powerOn(w.down[at])
+	return true
 }
 
 // awaitNode ends a step once the managers have noticed a node's state.

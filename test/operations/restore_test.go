@@ -1,9 +1,14 @@
 package operations
 
 import (
+	"bytes"
 	"cmp"
+	"os"
+	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // expectation is what a command has promised a database: exactly the rows of one of some copies.
@@ -42,16 +47,54 @@ func (w *world) leftByMoves(files string) copyList {
 func (w *world) restoreYields(c *command, files string) (copyList, string) {
 	all := w.reachable(w.data.copies[files])
 	switch id := c.namedCopy(); {
+	case c.has("--from"):
+		return w.fromOtherStack(c, files)
+	case c.has("--file"):
+		return w.readDownload(files, c.flag("--file")), "the command named a file"
 	case id == "standby":
-		return all.ofKind(standby), "the command named the standby copy"
+		return all.ofKind(standby).preferring(c.flag("--node")), "the command named the standby copy"
 	case id == "moved" || id == "found":
-		return w.leftByMoves(files), "the command named the copy that a move left"
+		return w.leftByMoves(files).preferring(c.flag("--node")), "the command named the copy that a move left"
 	case id != "":
 		return all.where(func(k dataCopy) bool { return k.id == id }), "the command named " + id
 	case w.isLost(files):
 		return w.newestUsable(files), "the data is lost, and the newest usable copy is the default"
 	}
 	return w.beforeEmptyStart(files, all.ofKind(backup)), "the newest backup is the default"
+}
+
+// readDownload returns a database's part of a downloaded backup.
+func (w *world) readDownload(files, path string) copyList {
+	content, _ := os.ReadFile(path)
+	rows, err := rowsInArchive(bytes.NewReader(content))
+	if rows = w.data.rowsOf(files, rows); err != nil || len(rows) == 0 && slotOf(files) != 0 {
+		return nil
+	}
+	return copyList{{kind: backup, place: "the user's machine", rows: rows}}
+}
+
+// checkDownload verifies that a download is the backup that a restore would take.
+func (w *world) checkDownload(c *command) {
+	files := w.data.onDisk(c.target())
+	if w.data.histories[files] == nil {
+		return // replicas have one each
+	}
+	want, got := w.beforeEmptyStart(files, w.reachable(w.data.copies[files]).ofKind(backup)), w.readDownload(files, c.flag("-o"))
+	if w.applies("copy of download") && (len(got) == 0 || !want.has(got[0].rows)) {
+		w.fail("copy of download", "the download of %s is %v, but the newest backup is %v", files, got, want)
+	}
+}
+
+// checkOpened verifies that `volume open` shows the rows of the copy that a restore would take.
+func (w *world) checkOpened(c *command) {
+	files := w.data.onDisk(c.target())
+	if c.exit != 0 || w.data.histories[files] == nil {
+		return
+	}
+	want, reason := w.restoreYields(c, files)
+	if rows := strings.Fields(c.stdout); w.applies("copy of open") && !want.has(rows) {
+		w.fail("copy of open", "the open copy of %s has %v, but %s: %v", files, rows, reason, want)
+	}
 }
 
 // newestUsable returns the copies that lose the least of a database whose node is gone.
@@ -69,7 +112,13 @@ func (w *world) newestUsable(files string) copyList {
 		c.doubtful = c.doubtful || c.isFormerStandby() || c.kind == inPlace && w.hasOtherReplica(files, c.place)
 		usable = append(usable, c)
 	}
-	return slices.Concat(usable.newest(), w.beforeEmptyStart(files, usable))
+	if newest := usable.certain().newest(); len(newest) > 0 {
+		began := h.began(newest[0].rows)
+		if len(usable.ofKind(backup).withRows().where(func(c dataCopy) bool { return c.asOf < began })) > 0 {
+			return slices.Concat(usable.newest(), w.beforeEmptyStart(files, usable)) // status offers both
+		}
+	}
+	return usable.newest()
 }
 
 func (c dataCopy) isFormerStandby() bool { return strings.HasPrefix(c.id, "standby-") }
@@ -133,34 +182,53 @@ func (w *world) abandonYields(c *command, files string) (copyList, string) {
 
 // expectCopies works out which rows each database must have after a command that replaces data.
 func (w *world) expectCopies(c *command) {
-	yields, volume := dataCommands[c.name], w.data.onDisk(c.target())
+	yields := dataCommands[c.name]
 	if yields == nil || c.has("--cancel") || c.has("--dry-run") {
 		return
 	}
-	wants := map[string]expectation{}
-	for _, files := range w.data.filesOf(volume) {
-		copies, reason := yields(w, c, files)
-		want := expectation{"copy of " + strings.TrimPrefix(c.name, "volume "), reason, copies}
-		if w.isLost(files) && len(copies) > 0 { // the command may fail after the switch, or leave this replica out
-			w.data.permitted[files] = want
-			w.checkAdvisedCopy(c, files, copies)
-		}
-		w.checkRefusal(c, files, want)
-		if slotOf(files) != 0 {
-			want = w.forReplica(c, files, want)
-		}
-		if slotOf(files) == 0 || len(want.copies) > 0 {
-			wants[files] = want
+	wants, volumes := map[string]expectation{}, w.coveredVolumes(c)
+	for _, volume := range volumes {
+		for _, files := range w.data.filesOf(volume) {
+			if want := w.expectCopy(c, files, yields); slotOf(files) == 0 || len(want.copies) > 0 {
+				wants[files] = want
+			}
 		}
 	}
-	if c.exit != 0 {
+	if c.exit != 0 && !switchedAnyway.MatchString(c.text()) {
 		return
 	}
-	w.data.destroy(c.target())
+	w.noteStackState(c)
+	for _, volume := range volumes {
+		w.data.destroy(w.data.nameOf(volume))
+	}
 	for files, want := range wants {
+		if c.exit != 0 {
+			want.copies = slices.Concat(want.copies, w.unchanged(files))
+		}
 		w.data.expected[files] = want
 		w.data.histories[files].released = want.copies.has(nil)
 	}
+}
+
+// switchedAnyway matches what a restore says if it fails after it has replaced some data.
+var switchedAnyway = regexp.MustCompile(`bring the previous data back|(is|are) restored`)
+
+func (w *world) expectCopy(c *command, files string, yields func(*world, *command, string) (copyList, string)) expectation {
+	want := expectation{check: "copy of " + strings.TrimPrefix(c.name, "volume ")}
+	if state := w.namedState(c); state.id != "" {
+		want.copies, want.reason = state.rows[files], "the command named the stack's state "+state.id
+	} else {
+		want.copies, want.reason = yields(w, c, files)
+	}
+	if w.isLost(files) && len(want.copies) > 0 { // the command may fail after the switch, or leave this replica out
+		w.data.permitted[files] = want
+		w.checkAdvisedCopy(c, files, want.copies)
+	}
+	w.checkRefusal(c, files, want)
+	if slotOf(files) != 0 {
+		return w.forReplica(c, files, want)
+	}
+	return want
 }
 
 // checkRefusal verifies that a command does not wait for a node that is down if the right copy is elsewhere.
@@ -188,13 +256,15 @@ func (w *world) forReplica(c *command, files string, want expectation) expectati
 		began := h.began(h.rows())
 		return slices.ContainsFunc(w.data.copies[other].withRows(), func(k dataCopy) bool { return began < 0 || k.asOf < began })
 	}
+	runs := slices.ContainsFunc(w.running, func(k container) bool { return k.files() == files })
 	switch byDefault := c.is("volume restore") && c.namedCopy() == ""; {
 	case c.is("volume abandon") && (node == "" || node == h.node || w.isLost(files) && !w.isUp(node)):
 	case w.isLost(files):
 		want.copies = nil
-	case len(want.copies) == 0, c.is("volume abandon"):
+	case len(want.copies) == 0, c.is("volume abandon"), c.has("--replica") && !swarm.SlotSet(c.flag("--replica")).Has(slotOf(files)):
 		return kept
-	case c.is("volume undo", "volume adopt"), byDefault && (anyReplica(w.isLost) || anyReplica(startedEmpty)):
+	case w.coversStack(c) && !runs, // it may be scaled away
+		c.is("volume undo", "volume adopt"), byDefault && (anyReplica(w.isLost) || anyReplica(startedEmpty)):
 		want.copies = slices.Concat(want.copies, kept.copies)
 	}
 	return want
@@ -293,7 +363,7 @@ func madeCopy(kind copyKind) func(*world, *command) string {
 	return func(w *world, c *command) string {
 		w.survey()
 		for _, k := range w.running {
-			if k.volume != w.data.onDisk(c.target()) || k.dir == "" || w.overlap != nil {
+			if !slices.Contains(w.coveredVolumes(c), k.volume) || k.dir == "" || w.overlap != nil {
 				continue
 			}
 			copies := w.data.copies[k.files()].ofKind(kind)

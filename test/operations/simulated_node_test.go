@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -228,10 +229,15 @@ func (n *simulatedNode) containers() (running []container) {
 	return running
 }
 
-// Exec attaches to a one-off command, which exits without input.
+// Exec attaches to a one-off command, which exits without input, or runs listCommand.
 func (n *simulatedNode) Exec(_ context.Context, request swarm.ExecRequest, stream runtime.ExecStream) error {
 	if !slices.Contains(n.Running(), request.Task) {
 		return fmt.Errorf("%s does not run", request.Task)
+	}
+	for _, c := range n.containers() {
+		if c.id == string(request.Task) && slices.Equal(request.Args, listCommand) {
+			stream.Send(swarm.ExecFrame{Stdout: []byte(strings.Join(c.rows(), "\n") + "\n")})
+		}
 	}
 	return stream.Send(swarm.ExecFrame{Exit: new(0)})
 }
