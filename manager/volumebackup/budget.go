@@ -109,14 +109,29 @@ func (t *term) backsUpMember(view *store.View, stack quorum.Stack, group quorum.
 // protect, and may have to put several members on one node.
 func (t *term) checkRestoreBudget(ctx context.Context, view *store.View, r swarm.Restore) error {
 	for _, v := range replacedOnReadyNodes(view, r) {
-		if err := t.checkBudget(ctx, view, r.Volume, v.Node); err != nil && !r.Staging.OnlyIfLost {
-			if _, blocked := errors.AsType[*disruption.BlockedError](err); blocked {
-				err = fmt.Errorf("%w, or run `gitswarm stop %s` to accept an outage", err, view.VolumeOwner(r.Volume))
-			}
-			return err
+		err := t.checkBudget(ctx, view, r.Volume, v.Node)
+		if err == nil || r.Staging.OnlyIfLost {
+			continue
 		}
+		if blocked, ok := errors.AsType[*disruption.BlockedError](err); ok {
+			err = fmt.Errorf("%w, or run `gitswarm stop %s` to accept an outage", err, view.VolumeOwner(r.Volume))
+			if hasLostCopy(view, r.Volume, blocked.Blocker) { // that member needs a restore, and a volume has one at a time
+				return finalError{err}
+			}
+		}
+		if _, transient := errors.AsType[transientError](err); !transient {
+			return finalError{err}
+		}
+		return err
 	}
 	return nil
+}
+
+// hasLostCopy reports whether a member's copy of a volume is on a node that is down or was removed.
+func hasLostCopy(view *store.View, volume swarm.VolumeID, member swarm.Replica) bool {
+	return slices.ContainsFunc(view.CopiesOf(volume), func(v swarm.KeptVolume) bool {
+		return v.Current() && v.Slots.Has(member.Slot) && !nodeReady(view, v.Node)
+	})
 }
 
 // stopUsers drains the tasks that mount volume on node, and reports whether none are left.
