@@ -88,6 +88,9 @@ func (s *Server) undoHint(id swarm.VolumeID, node swarm.NodeID) string {
 	if elsewhere {
 		command += " --node " + s.hostname(node)
 	}
+	if home.State == swarm.NodeDown {
+		return "\nonce " + s.hostname(node) + " is back, `" + command + "` brings that data back for a day"
+	}
 	return "\nto bring the data back within a day, run `" + command + "`"
 }
 

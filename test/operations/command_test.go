@@ -223,10 +223,10 @@ func (w *world) pendingPlan() (id string) {
 	return id
 }
 
-// oldestAside returns the ID of the oldest data of a volume that is set aside, or "".
+// oldestAside returns the ID of the oldest data of a volume that is set aside on a node that is up, or "".
 func (w *world) oldestAside(volume string) string {
 	for _, files := range w.data.filesOf(volume) {
-		if copies := w.data.copies[files].ofKind(aside); len(copies) > 0 {
+		if copies := w.reachable(w.data.copies[files]).ofKind(aside); len(copies) > 0 {
 			return slices.MinFunc(copies, func(a, b dataCopy) int { return a.asOf - b.asOf }).id
 		}
 	}
@@ -327,6 +327,7 @@ func (w *world) directoryOf(stack string) (where invocation) {
 // runSuggested verifies that a suggested command works, if need be after the remedy that its error
 // names. The commands in blocked wait for this one. It returns the last attempt, or nil.
 func (w *world) runSuggested(where invocation, args []string, blocked ...string) *command {
+	previous := cmp.Or(w.last, &command{})
 	c := w.typeSuggested(where, args)
 	for tried := append(slices.Clone(blocked), strings.Join(args, " ")); c != nil && !w.done(); c = w.typeSuggested(where, args) {
 		if c.exit != 1 {
@@ -337,7 +338,7 @@ func (w *world) runSuggested(where invocation, args []string, blocked ...string)
 			name, _ := splitCommand(remedy)
 			return slices.Contains(readOnly, name) || slices.Contains(tried, strings.Join(remedy, " "))
 		})
-		if len(remedies) == 0 && w.returnBlamedNode(c) {
+		if len(remedies) == 0 && w.returnBlamedNode(c, previous) {
 			continue
 		}
 		if len(remedies) == 0 || len(tried) > maxRemedies {

@@ -76,10 +76,10 @@ func (w *world) powerOn(node string) {
 }
 
 // returnBlamedNode boots a node that a failed command has named as the reason. That is no remedy for a command
-// that recovers data, which is suggested because the node is gone.
-func (w *world) returnBlamedNode(c *command) bool {
+// that recovers data, which is suggested because the node is gone, unless the suggestion said so.
+func (w *world) returnBlamedNode(c, suggestedBy *command) bool {
 	at := slices.IndexFunc(w.down, func(node string) bool { return names(c.stderr, node) })
-	if at < 0 || dataCommands[c.name] != nil {
+	if at < 0 || dataCommands[c.name] != nil && !strings.Contains(suggestedBy.text(), "once "+w.down[at]+" is back") {
 		return false
 	}
 	w.logf("  power-on %s", w.down[at])
