@@ -40,11 +40,13 @@ type volumeStore interface {
 	CopyHostDirectory(ctx context.Context, stack swarm.StackName, c hostmounts.Seed) error
 	CreateVolume(id swarm.VolumeID) (path string, err error)
 	DiscardStaged(ctx context.Context, id swarm.VolumeID, restore string, stamp swarm.VolumeStamp) error
+	EachDataDir(visit func(kind swarm.DataKind, id swarm.VolumeID, dir string))
 	ForgetAside(id swarm.VolumeID, name string) error
 	ForgetRetired(before time.Time) error
 	FreeAside(needed func(swarm.AsideCopy) bool) (deleted []swarm.AsideCopy, err error)
 	InstallVolume(id swarm.VolumeID, dir string) error
 	MeasureAside(ctx context.Context) error
+	MeasureLineage(ctx context.Context, id swarm.TaskID) (int64, error)
 	MeasureVolume(ctx context.Context, id swarm.VolumeID) (size, free int64, err error)
 	PackAside(ctx context.Context, id swarm.VolumeID, name string, to io.Writer) (swarm.Digest, error)
 	PackVolume(ctx context.Context, id swarm.VolumeID, to io.Writer, progress func(int64)) (swarm.Digest, error)
@@ -54,6 +56,7 @@ type volumeStore interface {
 	ReplaceVolume(ctx context.Context, id swarm.VolumeID, dir string) error
 	ReportVolumes() (swarm.VolumeReport, error)
 	RetireCopy(id swarm.VolumeID, dir string) error
+	RetireLineage(ctx context.Context, id swarm.TaskID) error
 	RetireVolume(ctx context.Context, id swarm.VolumeID) error
 	ScratchDir() (string, error)
 	SetAside(ctx context.Context, id swarm.VolumeID, name string) error
