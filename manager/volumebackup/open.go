@@ -50,8 +50,8 @@ type readyCopy struct {
 
 var errClosed = errors.New("it was closed")
 
-// OpenCopy starts loading a copy of a volume's data, by default its newest backup, next to its service.
-// The caller must remove the result.
+// OpenCopy starts loading a copy of a volume's data, next to its service. The default is the newest backup,
+// or else the data that was set aside last. The caller must remove the result.
 func (m *Controller) OpenCopy(ctx context.Context, volume swarm.VolumeID, id, by string) (control.ScratchCopy, error) {
 	request := control.RestoreRequest{Volume: volume, Copy: id}
 	var opened *openCopy
@@ -90,6 +90,9 @@ func (t *term) planOpen(ctx context.Context, view *store.View, choice chooser) (
 		return job, fmt.Errorf("%d copies of it are open already; end one of those commands first", len(others))
 	}
 	from, err := choice.copyFor("")
+	if aside, exists := choice.list.ForUndo(); exists && isNone(err) && choice.request.Copy == "" {
+		from, err = choice.find(aside.ID)
+	}
 	if err = cmp.Or(checkIdle(view, volume), err); err != nil {
 		return job, err
 	}

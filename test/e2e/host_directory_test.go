@@ -45,6 +45,7 @@ func TestFilesOutsideVolumesAreNotLostSilently(t *testing.T) {
 	if kept, _ := filepath.Glob(filepath.Join(host.Dir, "data/volumes/.aside/shop/db.written/*/_data/site/*")); len(kept) != 1 || filepath.Base(kept[0]) != "upload" {
 		t.Errorf("the files %q were set aside, want only the upload", kept)
 	}
+	expect(t, "the opened copy", run("volume", "open", "shop/db.written", "--", "/app", "cat", "/copy/site/upload"), "picture")
 
 	must(t, host.Crash())
 	must(t, host.Boot())

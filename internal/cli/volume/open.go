@@ -19,8 +19,8 @@ func openCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "open STACK/VOLUME [COPY] [-- COMMAND…]", Short: "Run a command on a backup, next to the running service",
 		Long: "Load a copy of a volume's data into a second container of its service, and run a command there. COPY is an\n" +
-			"ID from `gitswarm volume inspect`, by default the newest backup. The default command is the database's\n" +
-			"client, logged in, or else a shell.\n\n" +
+			"ID from `gitswarm volume inspect`, by default the newest backup, or else the data that was set aside last.\n" +
+			"The default command is the database's client, logged in, or else a shell.\n\n" +
 			"The container has no network, routes or cron jobs. It is removed with all changes when the command ends.\n" +
 			"The service, its volume and COPY are not touched. Progress goes to standard error. The streams and the\n" +
 			"exit code are those of `gitswarm exec`.",
