@@ -10,12 +10,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/internal/cli/internal/attach"
 	"github.com/gitswarm/gitswarm/internal/control"
 )
 
 func execCommand(a *cli.App) *cobra.Command {
-	var flags attach.Flags
+	var flags cli.ProcessFlags
 	cmd := &cobra.Command{
 		Use:   "exec STACK/SERVICE[.SLOT] -- COMMAND…",
 		Short: "Run a command in a running container",
@@ -49,7 +48,7 @@ func execCommand(a *cli.App) *cobra.Command {
 	return cmd
 }
 
-func runInReplica(ctx context.Context, a *cli.App, target string, command []string, flags attach.Flags) error {
+func runInReplica(ctx context.Context, a *cli.App, target string, command []string, flags cli.ProcessFlags) error {
 	client, err := a.Client()
 	if err != nil {
 		return err
@@ -63,5 +62,5 @@ func runInReplica(ctx context.Context, a *cli.App, target string, command []stri
 	request := control.ExecRequest{Target: target, Args: command, Env: flags.Env, User: flags.User, WorkingDir: flags.Dir}
 	request.TTY, request.Stdin, request.Rows, request.Cols = flags.Streams(a)
 	defer flags.WarnIfUnread(a, request.Stdin)()
-	return attach.Run(ctx, a, client, "/v1/exec", request, request.TTY, request.Stdin)
+	return cli.RunProcess(ctx, a, client, "/v1/exec", request, request.TTY, request.Stdin)
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/internal/cli/internal/attach"
 	"github.com/gitswarm/gitswarm/internal/cli/internal/console"
 	"github.com/gitswarm/gitswarm/internal/control"
 )
@@ -19,7 +18,7 @@ import (
 const exitTimeout = 124
 
 type runFlags struct {
-	attach.Flags
+	cli.ProcessFlags
 	entrypoint string
 	detach     bool
 	timeout    time.Duration
@@ -104,7 +103,7 @@ func runAttached(ctx context.Context, a *cli.App, request control.RunRequest, fl
 		runCtx, cancel = context.WithTimeout(ctx, flags.timeout)
 		defer cancel()
 	}
-	err = attach.Run(runCtx, a, client, "/v1/run", request, request.TTY, request.Stdin)
+	err = cli.RunProcess(runCtx, a, client, "/v1/run", request, request.TTY, request.Stdin)
 	if ctx.Err() == nil && runCtx.Err() != nil {
 		return &cli.ExitError{Code: exitTimeout, Err: fmt.Errorf("the command timed out after %s", flags.timeout)}
 	}

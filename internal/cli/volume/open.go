@@ -9,13 +9,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/internal/cli/internal/attach"
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/api/frames"
 )
 
 func openCommand(a *cli.App) *cobra.Command {
-	var flags attach.Flags
+	var flags cli.ProcessFlags
 	cmd := &cobra.Command{
 		Use: "open STACK/VOLUME [COPY] [-- COMMAND…]", Short: "Run a command on a backup, next to the running service",
 		Long: "Load a copy of a volume's data into a second container of its service, and run a command there. COPY is an\n" +
@@ -81,7 +80,7 @@ func openCopy(ctx context.Context, a *cli.App, request control.OpenCopyRequest) 
 		case err != nil:
 			return err
 		case frame.EOF:
-			return attach.Relay(ctx, a, process, request.TTY, request.Stdin)
+			return cli.RelayProcess(ctx, a, process, request.TTY, request.Stdin)
 		}
 		fmt.Fprintf(a.Stderr, "%s", frame.Stderr)
 	}

@@ -1,6 +1,4 @@
-// Package attach has the flags and the stream handling that all commands share which run a process in a
-// container. It does not choose the container.
-package attach
+package cli
 
 import (
 	"context"
@@ -8,13 +6,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/cli/internal/console"
 	"github.com/gitswarm/gitswarm/manager/api/frames"
 )
 
-// Flags are the options of a process.
-type Flags struct {
+// ProcessFlags are the options of the commands that run a process in a container.
+type ProcessFlags struct {
 	Stdin, TTY bool
 	User, Dir  string
 	Env        []string
@@ -24,7 +21,7 @@ type Flags struct {
 }
 
 // Add registers the flags.
-func (f *Flags) Add(cmd *cobra.Command) {
+func (f *ProcessFlags) Add(cmd *cobra.Command) {
 	f.given = cmd.Flags().Changed
 	cmd.Flags().BoolVarP(&f.Stdin, "interactive", "i", false, "attach standard input (enabled by default on a terminal, and by -T)")
 	cmd.Flags().BoolVarP(&f.TTY, "tty", "t", false, "allocate a pseudo-TTY (enabled by default on a terminal)")
@@ -35,38 +32,38 @@ func (f *Flags) Add(cmd *cobra.Command) {
 }
 
 // Streams returns whether the process gets a terminal and standard input, and the terminal's size.
-func (f *Flags) Streams(a *cli.App) (tty, stdin bool, rows, cols uint16) {
-	interactive := cli.IsTerminal(a.Stdin) && cli.IsTerminal(a.Stdout)
+func (f *ProcessFlags) Streams(a *App) (tty, stdin bool, rows, cols uint16) {
+	interactive := IsTerminal(a.Stdin) && IsTerminal(a.Stdout)
 	if tty = (f.TTY || interactive) && !f.noTTY; tty {
 		rows, cols = console.Size(a.Stdout)
 	}
 	return tty, f.attachesStdin(a), rows, cols
 }
 
-// Run has the daemon start a process, and connects standard input and output to it.
-func Run(ctx context.Context, a *cli.App, client *cli.Client, path string, request any, tty, stdin bool) error {
+// RunProcess has the daemon start a process, and connects standard input and output to it.
+func RunProcess(ctx context.Context, a *App, client *Client, path string, request any, tty, stdin bool) error {
 	conn, err := client.Upgrade(ctx, path, request)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	return Relay(ctx, a, frames.New(conn, conn), tty, stdin)
+	return RelayProcess(ctx, a, frames.New(conn, conn), tty, stdin)
 }
 
-// Relay connects standard input and output to a process until it exits.
-func Relay(ctx context.Context, a *cli.App, process *frames.Frames, tty, stdin bool) error {
+// RelayProcess connects standard input and output to a process until it exits.
+func RelayProcess(ctx context.Context, a *App, process *frames.Frames, tty, stdin bool) error {
 	in := a.Stdin
-	if tty && !cli.IsTerminal(in) {
+	if tty && !IsTerminal(in) {
 		in = io.MultiReader(in, &ctrlD{})
 	}
-	raw := tty && cli.IsTerminal(a.Stdin) && cli.IsTerminal(a.Stdout)
+	raw := tty && IsTerminal(a.Stdin) && IsTerminal(a.Stdout)
 	code, err := console.Console{In: in, Out: a.Stdout, Err: a.Stderr}.Attach(ctx, process, raw, stdin)
 	if err != nil {
-		return &cli.AttachError{Err: err}
+		return &AttachError{Err: err}
 	}
 	if code != 0 {
-		return &cli.ExitError{Code: code}
+		return &ExitError{Code: code}
 	}
 	return nil
 }

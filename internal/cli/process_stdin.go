@@ -1,26 +1,25 @@
-package attach
+package cli
 
 import (
 	"fmt"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/cli/internal/console"
 )
 
 // attachesStdin reports whether the command gets standard input. Without a flag, a pipe or file is not
 // read: it may belong to a `while read` loop, or hold the rest of a script. With -T, a terminal is
 // read only in an interactive session, because reading it would stop a background job.
-func (f *Flags) attachesStdin(a *cli.App) bool {
-	if cli.IsTerminal(a.Stdin) {
-		return f.Stdin || cli.IsTerminal(a.Stdout)
+func (f *ProcessFlags) attachesStdin(a *App) bool {
+	if IsTerminal(a.Stdin) {
+		return f.Stdin || IsTerminal(a.Stdout)
 	}
 	return f.Stdin || f.noTTY && !f.given("interactive")
 }
 
 // WarnIfUnread warns about input that the command does not get, unless the user asked for that. Call
 // the result after the command, for input that arrives late.
-func (f *Flags) WarnIfUnread(a *cli.App, attached bool) (again func()) {
+func (f *ProcessFlags) WarnIfUnread(a *App, attached bool) (again func()) {
 	settled := attached || f.given("interactive")
 	again = func() {
 		if !settled && console.HasInput(a.Stdin) {
