@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/copies"
+	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/status"
@@ -245,25 +247,68 @@ func (t *term) judgeClient(view *store.View, service swarm.Service, tasks []swar
 	return state
 }
 
-// resumeClients waits for the clients of a restore that has switched, and notes in r why they do not work.
-func (t *term) resumeClients(ctx context.Context, r *swarm.Restore) {
-	view := t.Store.View()
-	if r.Staging.OnlyIfLost || othersLost(view, *r) { // they may need data that has yet to be restored
+// awaitApplication waits for the services of a restore that has switched, and returns why they do not work.
+func (t *term) awaitApplication(ctx context.Context, r swarm.Restore) clientState {
+	switch {
+	case r.Service != "" && othersLost(t.Store.View(), r): // their restores cannot begin until this one has ended
+		return clientState{err: fmt.Errorf("%s may need its other replicas", r.Service)}
+	case r.Staging.Clients != "" && r.Staging.OnlyIfLost: // a site recovery waits for its stacks by itself
+		return clientState{}
+	case r.Staging.Clients != "":
+		return t.awaitClients(ctx, r)
+	}
+	err := t.awaitService(ctx, r, startTimeout)
+	if err == nil {
+		return clientState{}
+	}
+	task, _ := newestReplica(t.Store.View(), r)
+	return clientState{err: fmt.Errorf("%s: %w", r.Service, err), failed: task.Status.State == swarm.TaskFailed}
+}
+
+// judgeApplication notes in r why the application does not work. That is a Problem, unless the application only
+// waits for other data, which has to be restored next.
+func (t *term) judgeApplication(ctx context.Context, r *swarm.Restore, state clientState) {
+	if state.err == nil {
 		return
 	}
-	state := t.awaitClients(ctx, *r)
-	switch {
-	case state.err == nil:
-	case state.migration:
-		r.Problem = fmt.Sprintf("the data is restored, but its migration did not succeed: %v", state.err)
-		if !r.Staging.SkipPreStart {
-			r.Problem += "\nit is retried; to start without it, repeat the command with --skip-pre-start"
-		}
-	case state.failed || r.Staging.Set != "":
-		r.Problem = fmt.Sprintf("the data is restored, but the application does not run: %v", state.err)
-	default: // it may be waiting for another volume
-		r.Staging.Warning = strings.TrimSpace(fmt.Sprintf("%s\na service is not running: %v", r.Staging.Warning, state.err))
+	text, lost := state.err.Error(), t.missingData(ctx, *r)
+	if lost != "" {
+		text += "; " + lost
 	}
+	switch {
+	case r.Staging.OnlyIfLost, lost != "" && !state.failed && r.Staging.Set == "":
+		r.Staging.Warning = strings.TrimSpace(r.Staging.Warning + "\nthe application may not be running yet: " + text)
+	case state.migration && !r.Staging.SkipPreStart:
+		r.Problem = "the data is restored, but its migration did not succeed: " + text +
+			"\nto start without it, repeat the command with --skip-pre-start"
+	default:
+		r.Problem = fmt.Sprintf("the data is restored, but the application does not run: %s\nsee `gitswarm status %s`", text, r.Service.Stack())
+	}
+}
+
+// missingData names a volume of a restore's stack whose data is lost or is being restored, or returns "".
+func (t *term) missingData(ctx context.Context, r swarm.Restore) string {
+	view := t.Store.View()
+	record, _ := view.Stack(r.Service.Stack())
+	services, _ := t.runningServices(ctx, view, record) // without them, the restored volume is still checked
+	volumes := []swarm.VolumeID{r.Volume}
+	for _, service := range services {
+		volumes = append(volumes, placement.MountedVolumes(record.Name, service)...)
+	}
+	for _, volume := range volumes {
+		list, name := copiesOf(view, volume), view.VolumeName(volume).Shown()
+		live := list.OfKind(copies.Live)
+		lost, found := live.Where(func(c copies.Copy) bool { return !c.Usable() }).Newest()
+		switch other, restoring := view.Restoring(volume); {
+		case found && len(live) > 1:
+			return fmt.Sprintf("volume %s has lost the data of %s, so restore that too", name, volumeslots.Describe(lost.Slots))
+		case found, len(live) == 0 && len(list) > 0:
+			return fmt.Sprintf("volume %s has lost its data, so restore that too", name)
+		case restoring && other.Key() != r.Key() && !other.SameSet(r):
+			return fmt.Sprintf("volume %s is still being restored", name)
+		}
+	}
+	return ""
 }
 
 // shareNetwork reports whether a service of another stack can reach the service of a restore.

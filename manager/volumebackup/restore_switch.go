@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
@@ -22,6 +21,7 @@ const (
 	switchTimeout  = time.Minute      // for retrying a switch that a reachable node refuses
 	cleanupTimeout = time.Minute      // for each wait after a failure
 	placeTimeout   = 10 * time.Second // for the scheduler to give the service a node
+	createTimeout  = time.Minute      // for a busy leader to create the service's next task
 )
 
 // conclude runs the phases from the switch on. It does nothing in earlier phases.
@@ -104,11 +104,7 @@ func (t *term) resume(ctx context.Context, r swarm.Restore) error {
 	if err := cmp.Or(t.reviveUsers(ctx, r), t.recordHistory(ctx, r), t.awaitSwitched(ctx, r)); err != nil {
 		return err
 	}
-	if r.Staging.Clients != "" {
-		t.resumeClients(ctx, &r)
-	} else if err := t.awaitService(ctx, r, startTimeout); err != nil {
-		r.Staging.Warning = strings.TrimSpace(fmt.Sprintf("%s\n%s is not running: %v", r.Staging.Warning, r.Service, err))
-	}
+	t.judgeApplication(ctx, &r, t.awaitApplication(ctx, r))
 	return t.setPhase(ctx, r, swarm.RestoreDone, nil)
 }
 
@@ -157,7 +153,11 @@ func (t *term) awaitService(ctx context.Context, r swarm.Restore, timeout time.D
 			progress = time.Now()
 		}
 		err := errors.New(cmp.Or(task.Status.Summary(), "it has not started yet"))
-		if time.Since(progress) > placeTimeout {
+		patience := placeTimeout
+		if r.Phase == swarm.RestoreResuming && !task.Status.State.Live() {
+			patience = createTimeout
+		}
+		if time.Since(progress) > patience {
 			return finalError{err}
 		}
 		return err

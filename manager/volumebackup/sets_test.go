@@ -272,3 +272,24 @@ func TestClientIsJudgedByItsReplicasAndNotByItsSteps(t *testing.T) {
 		c.want("once it runs", judge(task(swarm.TaskHealthy, nil), failed, completed), "works true, failed false, migration false")
 	})
 }
+
+func TestRestoreFailsIfItsServiceDoesNotStartAfterTheSwitch(t *testing.T) {
+	inShop(t, dumps(), func(c shop) {
+		c.backUpStack()
+		c.fail("run web", errInjected)
+		c.beginRestore(control.RestoreRequest{Volume: "shop/uploads"})
+		c.advance(time.Minute)
+		c.want("state", c.state(), "rows, photos; [done]; 1 running")
+		c.wantError(fmt.Errorf("%s", c.Restores()[0].Problem), "does not run: shop/web: exited 1")
+	})
+}
+
+func TestRestoreOnlyWarnsIfTheApplicationWaitsForAnotherLostVolume(t *testing.T) {
+	inShop(t, dumps(), func(c shop) {
+		c.setNode("n2", swarm.NodeDown)
+		r := swarm.Restore{Volume: "shop/data", Service: "shop/db"}
+		c.current.judgeApplication(c.Context(), &r, clientState{err: errInjected})
+		c.want("problem", r.Problem, "")
+		c.wantError(fmt.Errorf("%s", r.Staging.Warning), "volume shop/uploads has lost its data")
+	})
+}
