@@ -5,6 +5,7 @@ package e2e
 import (
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -95,7 +96,10 @@ func TestStagingIsRefreshedFromProductionWithOneCommand(t *testing.T) {
 	run("status", "--wait", "--revision", commit, "--timeout", "6m")
 	fill("shop", "shop", "teapot")
 	fill("staging", "shop_staging", "dummy")
-	running := run("ps", "shop", "-q")
+	production := func() string {
+		return strings.Join(regexp.MustCompile(`shop/\S+`).FindAllString(run("ps", "shop"), -1), "\n")
+	}
+	running := production()
 
 	output := run("volume", "restore", "staging", "--from", "shop")
 	expect(t, "refresh", output, "while it keeps running", "stack staging is restored and healthy", "gitswarm volume restore staging 2")
@@ -104,7 +108,7 @@ func TestStagingIsRefreshedFromProductionWithOneCommand(t *testing.T) {
 	serves(stagingWeb, "/uploads/photo", "photo of teapot")
 	serves(web, "/cgi-bin/rows", "teapot")
 	serves(blog, "/cgi-bin/rows", "teapot")
-	if now := run("ps", "shop", "-q"); now != running {
+	if now := production(); now != running {
 		t.Errorf("production ran\n%s\nand now runs\n%s", running, now)
 	}
 
