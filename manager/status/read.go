@@ -3,7 +3,6 @@ package status
 import (
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -27,11 +26,6 @@ type State interface {
 	Build(id string) (swarm.Build, bool)
 }
 
-// laterState is what the cluster's state has gained since State was released, which cannot gain methods.
-type laterState interface {
-	Abandonments() []copies.Abandonment
-}
-
 // Read returns a snapshot of everything that is replicated, with the tasks of the given stacks, or of all stacks
 // if none are given. The control API adds what only the leader knows, such as the members' reachability.
 func Read(state State, now time.Time, load func(swarm.Digest) (*swarm.Stack, error), stacks ...swarm.StackName) Snapshot {
@@ -49,9 +43,7 @@ func Read(state State, now time.Time, load func(swarm.Digest) (*swarm.Stack, err
 			return stack, err == nil && stack != nil
 		},
 	}
-	if later, ok := state.(laterState); ok {
-		s.abandoned = later.Abandonments()
-	}
+	s.abandoned = abandonmentsIn(state)
 	if len(stacks) == 0 {
 		for _, record := range s.Stacks {
 			stacks = append(stacks, record.Name)
