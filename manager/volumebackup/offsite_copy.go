@@ -18,9 +18,13 @@ import (
 
 // missingFrom returns the newest backup of each replica whose backups go to a target, unless it is there.
 func (t *term) missingFrom(ctx context.Context, view *store.View, name string) (missing []swarm.Backup) {
-	all, _ := t.targets(ctx, view) // reconcile reports the error
+	all, err := t.targets(ctx, view)
+	candidates := all
+	if err == nil { // otherwise a volume's policy may be unknown; reconcile reports the error
+		candidates = slices.Concat(all, unconfigured(view, all))
+	}
 	nodes := view.Nodes()
-	for _, s := range all {
+	for _, s := range candidates {
 		if offsiteTarget(view, s.service, s.policy) != name {
 			continue
 		}
@@ -40,6 +44,21 @@ func (t *term) missingFrom(ctx context.Context, view *store.View, name string) (
 		}
 	}
 	return missing
+}
+
+// unconfigured returns a target for each volume that exists and has an off-site backup, but no policy. Its
+// next backup would go to the default target.
+func unconfigured(view *store.View, configured []target) (found []target) {
+	listed := make(map[swarm.VolumeID]bool, len(configured))
+	for _, s := range configured {
+		listed[s.volume] = true
+	}
+	for _, b := range view.Backups() {
+		if !listed[b.Volume] && b.Offsite.Stored() && slices.ContainsFunc(view.CopiesOf(b.Volume), swarm.KeptVolume.Current) {
+			listed[b.Volume], found = true, append(found, target{volume: b.Volume, service: b.Service})
+		}
+	}
+	return found
 }
 
 // precedesLive reports whether a backup is an earlier state of the live data. What another cluster has backed up

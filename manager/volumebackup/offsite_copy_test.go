@@ -77,6 +77,16 @@ func testNewDefaultTarget(c *bucketCluster) {
 	}
 }
 
+func testVolumeWithoutPolicy(c *bucketCluster) {
+	c.backUp("a")
+	c.addNext("")
+	c.must(c.copyMissing(c.Context(), "next"))
+	c.wantOn("next") // the volume was deleted
+	c.do(store.Command{PutVolume: &swarm.KeptVolume{ID: "shop/data", Node: "n1"}})
+	c.must(c.copyMissing(c.Context(), "next"))
+	c.wantOn("next", "a")
+}
+
 func testTargetReturns(c *bucketCluster) {
 	key := c.changeProvider()
 	c.must(c.remove("next", true))

@@ -154,6 +154,7 @@ func TestBackupTargets(t *testing.T) {
 		{"an upload follows a backup that moves", "s3://backups/moved", testUploadFollowsMove},
 		{"a new target gets the newest backup of each volume", "s3://backups/first", testFirstUpload},
 		{"a new default target gets the newest backup from the old one", "s3://backups/provider", testNewDefaultTarget},
+		{"so it does of a volume without a policy", "s3://backups/once", testVolumeWithoutPolicy},
 		{"a target that returns is recognized as a second copy", "s3://backups/returns", testTargetReturns},
 		{"a second copy stands in for a corrupt or unreachable one", "s3://backups/mirror", testSecondCopyStandsIn},
 		{"a command sees what another cluster has just backed up", "s3://backups/cutover", testBucketIsReadAgain},
