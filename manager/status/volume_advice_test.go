@@ -213,3 +213,13 @@ func TestOnlyTheBestCopyOfALostVolumeIsNeeded(t *testing.T) {
 		t.Errorf("got %+v, want only the standby copy to be needed", e.CopiesOf("shop/data"))
 	}
 }
+
+func TestFilesWithoutAnIdentityAreOfferedBeforeAnEmptyVolume(t *testing.T) {
+	e := newEstate()
+	e.Volumes[0].Stamp.UID, e.Volumes[0].Fault = "a", swarm.VolumeReplaced
+	e.Nodes[0].Description.Volumes = &swarm.VolumeReport{Copies: []swarm.VolumeCopy{{ID: "shop/data"}}}
+	want := []string{"gitswarm volume adopt shop/data --node w1", "gitswarm volume abandon shop/data"}
+	if got := commandsOf(e.volumeProblems()[0]); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -1,6 +1,9 @@
 package status
 
 import (
+	"slices"
+
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -27,7 +30,7 @@ func (s Snapshot) volumeProblems() []Problem {
 // volumeRemedy returns the recovery options for a faulty volume and a suggested command that
 // deletes no data.
 func (s Snapshot) volumeRemedy(volume swarm.KeptVolume) (text, command string, advice *Advice) {
-	disk, _ := s.volumeReport(volume.Node).Find(volume.ID)
+	disk, exists := s.volumeReport(volume.Node).Find(volume.ID)
 	wait := Option{Kind: "wait", Text: "Put its directory back (is a disk not mounted?): no data is lost"}
 	text, command = "Put its directory back (is a disk not mounted?). There is no other usable copy", "gitswarm volume inspect "+s.shown(volume.ID)
 	list := s.copiesOf(volume.ID)
@@ -38,7 +41,12 @@ func (s Snapshot) volumeRemedy(volume swarm.KeptVolume) (text, command string, a
 		wait = Option{"wait", "Start " + s.Hostname(to.ID) + ", which has the newer data", "gitswarm node inspect " + s.nodeArgument(to.ID)}
 		text, command = wait.Text, wait.Command
 	}
-	return text, command, &Advice{append([]Option{wait}, s.recoveryOptions(volume)...)}
+	options := append([]Option{wait}, s.recoveryOptions(volume)...)
+	if exists && len(list.Named(string(copies.Found), volume.Node)) == 0 { // files without an identity are not a known copy
+		adopt := "gitswarm volume adopt " + s.shown(volume.ID) + " --node " + s.nodeArgument(volume.Node)
+		options = slices.Insert(options, len(options)-1, Option{"adopt", "Use the files that are there now, as they are", adopt})
+	}
+	return text, command, &Advice{options}
 }
 
 func (s Snapshot) volumeReport(id swarm.NodeID) *swarm.VolumeReport {

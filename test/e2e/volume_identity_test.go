@@ -46,8 +46,8 @@ func TestServiceDoesNotStartOnMissingVolume(t *testing.T) {
 
 	must(t, os.Remove(volumePath(volumeHost, ".elsewhere/identity.json")))
 	must(t, os.Rename(volumePath(volumeHost, ".elsewhere"), volume))
-	c.until("status offers the files", prints("gitswarm volume restore desk/notes found", "status"))
-	c.on(c.leader(), 0, "volume", "restore", "desk/notes", "found")
+	c.until("status offers the files", prints("gitswarm volume adopt desk/notes --node "+volumeHost.Name, "status"))
+	c.on(c.leader(), 0, "volume", "adopt", "desk/notes", "--node", volumeHost.Name)
 	c.until("the service has its data", prints("first", "exec", "desk/notes", "--", "cat", "/notes/page"))
 	expect(t, "scale", c.on(c.leader(), 0, "scale", "desk/notes=2"), "warning:", "starts EMPTY", "scaled desk/notes to 2")
 }
