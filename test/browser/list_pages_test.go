@@ -36,7 +36,7 @@ func hostileCluster() *fakecluster.Cluster {
 		Images: []api.OutdatedImage{{
 			Service: "wiki/web", Image: hostileText, Minor: "1.1", MovedTo: "sha256:1", Updates: []status.ImageUpdate{{Text: hostileText, URL: "javascript:alert(1)"}},
 		}},
-		Backups: []swarm.Backup{{Volume: "shop/data", ID: "b1", Began: taken, Ended: taken, By: hostileText, Offsite: swarm.OffsiteCopy{Target: hostileText, Uploaded: taken}}},
+		Backups: []swarm.Backup{{Volume: "shop/data", ID: "b1", Node: "node-0001", Began: taken, Ended: taken, By: hostileText, Offsite: swarm.OffsiteCopy{Target: hostileText, Uploaded: taken}}},
 		Secrets: []api.Secret{{Name: "db_password", Kind: "secret", Changed: taken, By: hostileText}},
 	}
 	return c
