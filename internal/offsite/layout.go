@@ -23,6 +23,15 @@ const manifestSuffix = ".json.age"
 
 func volumeDir(volume swarm.VolumeID) string { return VolumesDir + string(volume) + "/" }
 
+// QualifiedID returns the ID under which a cluster records a target's backup if another backup of the volume
+// has its ID. Clusters that follow one repository have the same schedules, so they can begin in the same second.
+func QualifiedID(id, target string) string { return id + "." + target }
+
+// StoredID returns the ID that a backup has on its target.
+func StoredID(backup swarm.Backup) string {
+	return strings.TrimSuffix(backup.ID, QualifiedID("", backup.Offsite.Target))
+}
+
 // DataKey returns the key of a full backup.
 func DataKey(backup swarm.Backup) string {
 	extension := ".dump"
@@ -32,7 +41,7 @@ func DataKey(backup swarm.Backup) string {
 	case backup.Type == swarm.Postgres, backup.Type == swarm.MySQL, backup.Type == swarm.MariaDB:
 		extension = ".sql"
 	}
-	return volumeDir(backup.Volume) + backup.ID + extension + ".zst.age"
+	return volumeDir(backup.Volume) + StoredID(backup) + extension + ".zst.age"
 }
 
 // RepositoryKey returns the location of a volume's restic repository.
@@ -60,6 +69,7 @@ func ManifestKey(volume swarm.VolumeID, id string) string {
 // PutManifest stores a backup's record. Call it after the data is complete: a backup without a
 // manifest is not part of the catalog.
 func (t *Target) PutManifest(ctx context.Context, backup swarm.Backup) error {
+	backup.ID = StoredID(backup)
 	backup.Node, backup.Offsite.Target, backup.Second = "", "", swarm.OffsiteCopy{} // meaningless to another cluster
 	data, err := json.MarshalIndent(backup, "", "  ")
 	if err != nil {

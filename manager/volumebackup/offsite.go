@@ -108,6 +108,12 @@ func withObject(backup swarm.Backup, incremental bool) swarm.Backup {
 	return backup
 }
 
+// keyOn returns the key that a full backup has or would have on a target.
+func keyOn(target string, backup swarm.Backup) string {
+	backup.Offsite.Target = target
+	return offsite.DataKey(backup)
+}
+
 // checkOffsite verifies that a backup can be written to its target, and prepares the repository of
 // an incremental one. It must precede writeOffsite, and runs before any service is stopped.
 func (t *term) checkOffsite(ctx context.Context, backup swarm.Backup, policy swarm.BackupPolicy) error {
@@ -285,7 +291,7 @@ func (m *Controller) deleteObjects(ctx context.Context, backup swarm.Backup) err
 		return err
 	}
 	defer client.Close()
-	if err := client.Delete(ctx, offsite.ManifestKey(backup.Volume, backup.ID), offsite.ContentKey(backup)); err != nil {
+	if err := client.Delete(ctx, offsite.ManifestKey(backup.Volume, offsite.StoredID(backup)), offsite.ContentKey(backup)); err != nil {
 		return err
 	}
 	if backup.Offsite.Snapshot != "" {

@@ -97,7 +97,7 @@ func (t *term) copyMissing(ctx context.Context, target string) error {
 // becomes an archive. The source keeps its copy until the backup expires.
 func (t *term) copyBackup(ctx context.Context, client *offsite.Target, target string, backup swarm.Backup) error {
 	next := backup
-	next.Offsite = swarm.OffsiteCopy{Target: target, Object: offsite.DataKey(backup)}
+	next.Offsite = swarm.OffsiteCopy{Target: target, Object: keyOn(target, backup)}
 	options := offsite.PutOptions{Compress: !backup.Files, SizeHint: backup.Size}
 	stored, err := client.Put(ctx, next.Offsite.Object, options, func(to io.Writer) (err error) {
 		if backup.Offsite.Snapshot == "" {

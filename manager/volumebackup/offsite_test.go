@@ -159,6 +159,7 @@ func TestBackupTargets(t *testing.T) {
 		{"a second copy stands in for a corrupt or unreachable one", "s3://backups/mirror", testSecondCopyStandsIn},
 		{"a command sees what another cluster has just backed up", "s3://backups/cutover", testBucketIsReadAgain},
 		{"an unreadable bucket is not passed over", "s3://backups/unreadable", testUnreadableBucket},
+		{"a backup whose ID another cluster has used is listed too", "s3://backups/twins", testSameIDInTwoClusters},
 		{"policies select their target", "s3://backups/policies", testTargetSelection},
 	} {
 		t.Run(test.name, func(t *testing.T) {

@@ -138,7 +138,7 @@ func (t *term) cleanUpTarget(ctx context.Context, name string) error {
 	// A backup is recorded before its upload begins, so an upload is dead unless its backup has yet to get here.
 	err = client.AbortUploads(ctx, offsite.VolumesDir, func(key string, _ time.Time) bool {
 		return !slices.ContainsFunc(t.Store.View().Backups(), func(b swarm.Backup) bool {
-			return (b.Ended.IsZero() || b.Good() && !copies.OnTarget(b, name)) && offsite.DataKey(b) == key
+			return (b.Ended.IsZero() || b.Good() && !copies.OnTarget(b, name)) && keyOn(name, b) == key
 		})
 	})
 	return errors.Join(err, client.DeleteProbes(ctx), client.Purge(ctx))

@@ -103,7 +103,7 @@ func (c *catalog) reconcile(ctx context.Context, volume swarm.VolumeID) error {
 		}
 	}
 	wanted := slices.DeleteFunc(contents.IDs, func(id string) bool {
-		record, known := records[id]
+		record, known := records[c.recordID(id, records)]
 		return known && !c.canAdd(record)
 	})
 	for ids := range slices.Chunk(wanted, importBatch) {
@@ -118,14 +118,22 @@ func (c *catalog) reconcile(ctx context.Context, volume swarm.VolumeID) error {
 	return nil
 }
 
-// canAdd reports whether a copy on the target would be news to a backup's record.
+// recordID returns the ID of the record that stands, or may stand, for the target's backup with an ID.
+func (c *catalog) recordID(id string, records map[string]swarm.Backup) string {
+	if qualified := offsite.QualifiedID(id, c.target.Name); records[qualified].ID != "" {
+		return qualified
+	}
+	return id
+}
+
+// canAdd reports whether a backup on the target may be news, although a record has its ID.
 func (c *catalog) canAdd(record swarm.Backup) bool {
 	corrupt := func(known swarm.OffsiteCopy) bool { return known.Target == c.target.Name && known.Corrupt }
 	switch {
 	case record.Ended.IsZero(), corrupt(record.Offsite), corrupt(record.Second):
 		return false
 	case record.Offsite.Stored():
-		return record.Offsite.Target != c.target.Name && !record.Second.Stored() && c.Store.Speaks(swarm.ChangeLevel)
+		return !copies.OnTarget(record, c.target.Name) && c.Store.Speaks(swarm.ChangeLevel)
 	}
 	return true
 }
@@ -214,6 +222,9 @@ func (c *catalog) readManifests(ctx context.Context, volume swarm.VolumeID, ids 
 			c.unreadable = err
 		default:
 			backup.Node, backup.Offsite.Target = "", c.target.Name
+			if offsite.StoredID(backup) != id { // the cluster that wrote it had qualified it with the same name
+				backup.ID = offsite.QualifiedID(id, c.target.Name)
+			}
 			if !exists[offsite.ContentKey(backup)] {
 				backup.Failure, backup.Problem = swarm.BackupMissing, lossProblem(c.target.Name, swarm.BackupMissing)
 				backup.Offsite.Uploaded, backup.Offsite.Problem = time.Time{}, backup.Problem
@@ -229,6 +240,13 @@ func (c *catalog) record(ctx context.Context, found []swarm.Backup, records map[
 	view := c.Store.View()
 	cluster, _ := view.Cluster()
 	for _, backup := range found {
+		backup.ID = c.recordID(backup.ID, records)
+		if other := records[backup.ID]; other.Good() && !isSame(other, backup) && c.Store.Speaks(swarm.ChangeLevel) {
+			backup.ID = offsite.QualifiedID(offsite.StoredID(backup), c.target.Name)
+			if backup.Set != "" && backup.Set == other.Set {
+				backup.Set = offsite.QualifiedID(backup.Set, c.target.Name)
+			}
+		}
 		record, known := records[backup.ID]
 		// A rehearsal or a staging cluster, which does not own the target, wants all of its backups.
 		if !known && c.marker.Cluster == cluster.ID && copies.Diverged(cluster, view.CopiesOf(backup.Volume), backup) {
@@ -275,6 +293,8 @@ func (c *catalog) addCopy(ctx context.Context, record, found swarm.Backup) error
 	amend := store.AmendBackup{Volume: found.Volume, ID: found.ID, Offsite: &found.Offsite}
 	switch first, _ := c.Store.View().BackupTarget(record.Offsite.Target); {
 	case !record.Offsite.Stored():
+	case record.Second.Stored(): // a record has room for two
+		return nil
 	case first.ReadOnly && !c.target.ReadOnly:
 		amend.Second = &record.Offsite
 	default:
