@@ -1,16 +1,11 @@
 package volumebackup
 
 import (
-	"archive/tar"
 	"bufio"
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"path"
-
-	"github.com/klauspost/compress/zstd"
 
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/copies"
@@ -22,11 +17,6 @@ import (
 // This file restores a downloaded backup. All of the file is on the target node before a service stops: an
 // archive as the staged copy, and a dump as a backup file that has the restore's ID and no record.
 
-const (
-	uploadHeadSize  = 256 << 10 // holds the first block of a zstd stream, which has up to 128 KiB
-	maxUploadWindow = 64 << 20  // limits the memory for decompressing that block
-)
-
 // restoreFile starts a restore, and passes request.File to it.
 func (m *Controller) restoreFile(ctx context.Context, request control.RestoreRequest, by string) (swarm.Restore, error) {
 	file := bufio.NewReaderSize(request.File, uploadHeadSize)
@@ -34,116 +24,88 @@ func (m *Controller) restoreFile(ctx context.Context, request control.RestoreReq
 	if err != nil && !errors.Is(err, io.EOF) {
 		return swarm.Restore{}, fmt.Errorf("receive the file: %w", err)
 	}
-	backup, err := identifyFile(head)
+	format, err := identifyFile(head)
 	if err != nil {
 		return swarm.Restore{}, err
 	}
 	reader, writer := io.Pipe()
-	defer writer.CloseWithError(errors.New("the upload was interrupted")) // unless it is closed already
+	chosen := make(chan loader, 1)
 	r, err := m.beginPlanned(ctx, by, func(ctx context.Context, t *term) (restoreJob, error) {
-		job, err := t.planFile(ctx, t.Store.View(), request, backup)
+		job, load, err := t.planFile(ctx, t.Store.View(), request, format)
 		job.upload = reader
+		chosen <- load
 		return job, err
 	})
 	if err != nil {
+		writer.CloseWithError(errors.New("the upload was interrupted"))
 		return r, err
 	}
-	tail := lastLine{limit: dbdump.TailSize}
-	if _, err := io.Copy(io.MultiWriter(writer, &tail), file); err == nil { // the restore's record reports any failure
-		if dbdump.Truncated(backup.Type, tail.tail) {
-			err = errors.New("the dump is truncated; download it again")
-		}
-		writer.CloseWithError(err)
-	}
+	writer.CloseWithError(sendFile(writer, file, format, <-chosen)) // the restore's record reports any failure
 	return r, nil
 }
 
-// identifyFile describes a file by its first bytes.
-func identifyFile(head []byte) (swarm.Backup, error) {
-	switch {
-	case len(head) == 0:
-		return swarm.Backup{}, errors.New("the file is empty")
-	case bytes.HasPrefix(head, []byte("age-encryption.org/")), bytes.HasPrefix(head, []byte("-----BEGIN AGE ENCRYPTED FILE-----")):
-		return swarm.Backup{}, errors.New("the file is encrypted with age; decrypt it with `age -d -i KEY_FILE`, and decompress a dump with `zstd -d`, " +
-			"or add its bucket with `gitswarm backup target add` and restore the backup by its ID")
-	}
-	return swarm.Backup{ID: copies.File, Files: isVolumeArchive(head), Type: dbdump.TypeOf(head)}, nil
-}
-
-// isVolumeArchive reports whether a file begins like a file backup: with the root, and then the data directory.
-func isVolumeArchive(head []byte) bool {
-	plain, err := zstd.NewReader(bytes.NewReader(head), zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxUploadWindow))
-	if err != nil {
-		return false
-	}
-	defer plain.Close()
-	entries := tar.NewReader(io.LimitReader(plain, uploadHeadSize))
-	for {
-		entry, err := entries.Next()
+// sendFile writes a file in the form that its loader needs, and returns an error if it is incomplete.
+func sendFile(to io.Writer, file io.Reader, format fileFormat, load loader) error {
+	if load.decoded {
+		plain, err := format.decode(file)
 		if err != nil {
-			return false
+			return fmt.Errorf("decompress the file: %w", err)
 		}
-		if path.Clean(entry.Name) == "_data" {
-			return true
-		}
+		defer plain.Close()
+		file = plain
 	}
+	tail := lastLine{limit: dbdump.TailSize}
+	switch _, err := io.Copy(io.MultiWriter(to, &tail), file); {
+	case err != nil:
+		return fmt.Errorf("the upload was interrupted, or the file is truncated or corrupt: %w", err)
+	case (load.decoded || format.compressor == "") && dbdump.Truncated(format.head, tail.tail):
+		return errors.New("the dump is truncated; download it again")
+	}
+	return nil
 }
 
 // planFile is planRestore for a file that identifyFile has described.
-func (t *term) planFile(ctx context.Context, view *store.View, request control.RestoreRequest, file swarm.Backup) (job restoreJob, err error) {
+func (t *term) planFile(ctx context.Context, view *store.View, request control.RestoreRequest, format fileFormat) (job restoreJob, load loader, err error) {
+	file := format.backup
 	file.Volume = request.Volume
 	s, err := t.restoreTarget(ctx, view, request.Volume, file)
 	if err != nil {
-		return job, err
+		return job, load, err
 	}
-	if file.Type, err = fileTypeFor(s, file); err != nil {
-		return job, err
+	if load, err = format.loaderFor(s); err != nil {
+		return job, load, err
 	}
-	request.Copy = copies.File
+	file.Type, request.Copy = load.builtIn, copies.File
 	list := copies.List{{Volume: file.Volume, ID: copies.File, Taken: view.Now(), Reachable: true, Backup: file}}
 	if job, err = t.planFrom(ctx, view, request, list); err != nil {
-		return job, err
+		return job, load, err
 	}
 	l, err := t.layoutOf(ctx, view, request.Volume)
 	if err != nil {
-		return job, err
+		return job, load, err
 	}
 	if fillsOne := !file.Files && l.directories(job.Slots) != nil; len(job.next) > 0 || fillsOne && len(job.Slots.List()) > 1 {
-		return job, errors.New("its replicas have their own data, and a file does not say whose it has; pass --replica")
+		return job, load, errors.New("its replicas have their own data, and a file does not say whose it has; pass --replica")
 	}
-	return job, checkUpgraded(view, job.To)
+	return job, load, checkUpgraded(view, job.To)
 }
 
-// fileTypeFor returns the built-in command that loads a file, if any, or an error if the file is of another
-// kind than the target's backups. A volume without backups takes an archive or any built-in dump.
-func fileTypeFor(s target, file swarm.Backup) (swarm.DatabaseType, error) {
-	is, policy := "not a backup from `gitswarm backup download`, or is truncated or compressed", s.policy
-	if file.Files {
-		is = "an archive of files"
-	} else if file.Type != "" {
-		is = fmt.Sprintf("a %s dump", file.Type)
+// checkUploadArrived returns an error if a custom command has loaded a file, and the service's database
+// still has no tables. The file may name another database, or the client may have ignored every error.
+func (t *term) checkUploadArrived(ctx context.Context, job *restoreJob, task swarm.TaskID) error {
+	find := dbdump.FindEmpty(job.database())
+	if job.Staging.Copy != copies.File || job.backup.Type != "" || job.Staging.SkipVerify || find == nil {
+		return nil
 	}
-	var wanted string
-	switch configured := s.spec.Backup != nil && swarm.NewVolumeID(s.service.Stack(), s.spec.Backup.Volume) == s.volume; {
-	case policy.Type != "":
-		if file.Type != "" && loads(policy.Type, file.Type) {
-			return policy.Type, nil
-		}
-		wanted = fmt.Sprintf("a %s dump", policy.Type)
-	case policy.Dumps():
-		if file.Type == swarm.Redis { // its header is the server's, so any command may have written it
-			return "", nil
-		}
-		if !file.Files {
-			return file.Type, nil
-		}
-		wanted = "the output of its backup command"
-	case file.Files, file.Type != "" && !configured:
-		return file.Type, nil
-	default:
-		wanted = "an archive of files"
+	limited, cancel := context.WithTimeout(ctx, loginTimeout)
+	defer cancel()
+	empty := lastLine{limit: 200}
+	// A service with its own commands need not have variables that allow a login.
+	if t.Nodes.Command(limited, swarm.ExecRequest{Task: task, Args: find}, nil, &empty) == nil && empty.String() != "" {
+		return fmt.Errorf("the restore command succeeded, but database %s has no tables; "+
+			"check that the file does not name another database, or pass --skip-verify if that is intended", empty.String())
 	}
-	return "", fmt.Errorf("the file is %s, but %s needs %s; check the file and the volume, or change x-gitswarm.backup to match the file", is, s.service, wanted)
+	return nil
 }
 
 // receiveUpload stores all of the job's file on its node.

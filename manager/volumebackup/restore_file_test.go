@@ -3,6 +3,8 @@ package volumebackup
 import (
 	"archive/tar"
 	"bytes"
+	"compress/gzip"
+	"context"
 	"io"
 	"strings"
 	"testing"
@@ -29,6 +31,76 @@ func archiveOf(directories ...string) string {
 
 func postgresDumps() swarm.BackupPolicy {
 	return swarm.BackupPolicy{Volume: "data", Type: swarm.Postgres}
+}
+
+func psqlDumps() swarm.BackupPolicy {
+	return swarm.BackupPolicy{Volume: "data", Command: []string{"pg_dump"}, Restore: []string{"psql", "-U", "shop"}}
+}
+
+const (
+	builtInDump = "-- gitswarm postgres dump\nrow\n\\echo 'gitswarm: end of dump'\n"
+	pgDump      = "--\n-- PostgreSQL database dump\n--\nrow\n--\n-- PostgreSQL database dump complete\n--\n"
+)
+
+func gzipped(text string) string {
+	var out bytes.Buffer
+	compressed := gzip.NewWriter(&out)
+	io.WriteString(compressed, text)
+	compressed.Close()
+	return out.String()
+}
+
+func TestUploadIsDecodedOnlyForCommandsThatReadPlainDumps(t *testing.T) {
+	encoder, _ := zstd.NewWriter(nil)
+	for _, tt := range []struct {
+		policy     swarm.BackupPolicy
+		file, want string
+	}{
+		{postgresDumps(), gzipped(builtInDump), builtInDump},
+		{postgresDumps(), string(encoder.EncodeAll([]byte(builtInDump), nil)), builtInDump},
+		{postgresDumps(), byteOrderMark + builtInDump, builtInDump},
+		{psqlDumps(), gzipped(byteOrderMark + pgDump), pgDump},
+		{dumps(), gzipped(pgDump), gzipped(pgDump)},
+	} {
+		inRestorable(t, tt.policy, func(c restorable) {
+			c.beginRestore(control.RestoreRequest{File: strings.NewReader(tt.file)})
+			c.advance(time.Minute)
+			c.wantPhase(swarm.RestoreDone, "")
+			c.want("data", c.get("n1"), tt.want)
+		})
+	}
+}
+
+func TestTruncatedDumpDoesNotReachACustomCommand(t *testing.T) {
+	cut, compressed := pgDump[:len(pgDump)/2], gzipped(pgDump)
+	for _, file := range []string{cut, gzipped(cut), compressed[:len(compressed)-4]} {
+		inRestorable(t, psqlDumps(), func(c restorable) {
+			c.beginRestore(control.RestoreRequest{File: strings.NewReader(file)})
+			c.advance(time.Minute)
+			c.wantUnchanged("truncated")
+		})
+	}
+}
+
+// emptyDatabase answers that the database shop has no tables.
+type emptyDatabase struct{ *stagingNodes }
+
+func (n emptyDatabase) Command(ctx context.Context, request swarm.ExecRequest, input io.Reader, output io.Writer) error {
+	if request.Args[len(request.Args)-1] != "find_empty" {
+		return n.stagingNodes.Command(ctx, request, input, output)
+	}
+	_, err := io.WriteString(output, "shop\n")
+	return err
+}
+
+func TestUploadThatLeavesTheDatabaseEmptyFails(t *testing.T) {
+	inRestorable(t, psqlDumps(), func(c restorable) {
+		c.deploy("shop", psqlDumps(), func(s *swarm.Service) { s.Replicas, s.Image.Ports = 1, []string{"5432/tcp"} })
+		c.useNodes(emptyDatabase{c.nodes})
+		c.beginRestore(control.RestoreRequest{File: strings.NewReader(pgDump)})
+		c.advance(time.Minute)
+		c.wantUnchanged("database shop has no tables")
+	})
 }
 
 func TestRestoreLoadsAnUploadedDumpAndKeepsNoTraceOfIt(t *testing.T) {
@@ -78,7 +150,16 @@ func TestFileOfTheWrongKindIsRefused(t *testing.T) {
 		{dumps(), "age-encryption.org/v1\n", "encrypted with age"},
 		{dumps(), archiveOf("./", "_data/"), "is an archive of files, but shop/db needs the output"},
 		{archives(), "-- gitswarm postgres dump\n", "is a postgres dump, but shop/db needs an archive"},
-		{archives(), archiveOf("./", "./photos/"), "not a backup"},
+		{archives(), archiveOf("./", "./photos/"), "`zstd -dc FILE | gitswarm exec -i shop/db -- tar -x"},
+		{postgresDumps(), gzipped(pgDump), "is a dump from pg_dump, but shop/db needs a postgres dump from `gitswarm backup download`; to load it"},
+		{postgresDumps(), "PGDMP\x01", "pg_restore"},
+		{postgresDumps(), strings.ReplaceAll(builtInDump, "\n", "\r\n"), "CRLF"},
+		{postgresDumps(), "\xff\xfe-\x00-\x00", "UTF-16"},
+		{postgresDumps(), gzipMagic + "junk", "not valid gzip"},
+		{psqlDumps(), "PGDMP\x01", "is an archive from pg_dump -Fc, but shop/db needs a postgres SQL script"},
+		{psqlDumps(), archiveOf("./", "./photos/"), "is an ordinary tar archive"},
+		{psqlDumps(), "-- MySQL dump 10.13\n", "is a dump from mysqldump"},
+		{psqlDumps(), "<Error>AccessDenied</Error>", "unknown format that begins with \"<Error>"},
 		{postgresDumps(), "-- gitswarm mysql dump\n", "is a mysql dump, but shop/db needs a postgres dump"},
 	} {
 		inRestorable(t, tt.policy, func(c restorable) {

@@ -258,6 +258,9 @@ func (t *term) load(ctx context.Context, job *restoreJob) error {
 	if err := t.removeUpload(ctx, job.Restore); err != nil {
 		return environmentError{err}
 	}
+	if err := t.checkUploadArrived(ctx, job, task); err != nil {
+		return err
+	}
 	if job.Staging.Open && policy.Type != "" { // serve reports a failure
 		_ = t.command(ctx, swarm.ExecRequest{Task: task, Args: dbdump.PauseJobs(policy.Type), Env: env}, nil, io.Discard)
 	}

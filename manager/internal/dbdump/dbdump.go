@@ -80,6 +80,15 @@ func Check(kind swarm.DatabaseType) []string {
 // container's variables name.
 func LogIn(kind swarm.DatabaseType) []string { return command(kind, "log_in") }
 
+// FindEmpty returns a command that prints the name of the database in the container's variables if it has
+// no tables. It returns nil if the type has no tables.
+func FindEmpty(kind swarm.DatabaseType) []string {
+	if kind != swarm.Postgres && kind != swarm.MySQL && kind != swarm.MariaDB {
+		return nil
+	}
+	return command(kind, "find_empty")
+}
+
 // Client returns a command that runs the database's own client, logged in.
 func Client(kind swarm.DatabaseType) []string { return command(kind, "client") }
 

@@ -87,6 +87,12 @@ expect_initial() {
 		fail "the backup has no $1 $(listed "$missing"), which the service's init scripts create; give it the name that it has in the source, or create it there and back up again"
 }
 
+# Without a variable that names the database, the application may use any.
+find_empty() {
+	connect
+	[ -z "$database_is_set" ] || has_tables "$database" || printf '%s\n' "$database"
+}
+
 # print_owner DIRECTORY FILE: prints UID:GID of a data directory that has the file and is on the
 # volume that is being restored.
 print_owner() {
