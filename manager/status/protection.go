@@ -3,7 +3,6 @@ package status
 import (
 	"cmp"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/copies"
@@ -49,10 +48,18 @@ type protected struct {
 	backups []swarm.Backup   // oldest first
 	slots   swarm.SlotSet    // set if volume and backups are those of only these replicas
 
-	list func() copies.List // all copies of the volume; computed on first use
+	listed copies.List // see list
 
 	backedUpBy []swarm.Service // services whose backup policy names the volume
 	standbyOf  []swarm.Service // services that mount the volume and have a standby policy
+}
+
+// list returns all copies of the volume. They are computed on first use.
+func (p *protected) list() copies.List {
+	if p.listed == nil {
+		p.listed = p.copiesOf(p.id)
+	}
+	return p.listed
 }
 
 // protectedVolumes returns the volumes, sorted by ID, for which the running revision of a stack
@@ -65,9 +72,7 @@ func (s Snapshot) protectedVolumes(r swarm.StackRecord) []*protected {
 	find := func(id swarm.VolumeID) *protected {
 		i, found := slices.BinarySearchFunc(all, id, func(p *protected, id swarm.VolumeID) int { return cmp.Compare(p.id, id) })
 		if !found {
-			p := &protected{Snapshot: s, stack: r, id: id, volume: s.currentVolume(id), backups: s.backupsOf(id)}
-			p.list = sync.OnceValue(func() copies.List { return p.copiesOf(id) })
-			all = slices.Insert(all, i, p)
+			all = slices.Insert(all, i, &protected{Snapshot: s, stack: r, id: id, volume: s.currentVolume(id), backups: s.backupsOf(id)})
 		}
 		return all[i]
 	}
