@@ -255,6 +255,10 @@ var problemScenarios = map[status.Code]problemScenario{
 	"volume-faulty":      always(func(c *problemCluster) { c.Volumes[0].Fault = swarm.VolumeMissing }),
 	"volume-unavailable": always(func(c *problemCluster) { c.Volumes[0].Node = "removed" }),
 	"volume-misplaced":   always(func(c *problemCluster) { c.db().Constraints = []string{"node.hostname==w2"} }),
+	"volume-awaits-restore": always(func(c *problemCluster) {
+		c.backUp(time.Minute)
+		c.content.Volumes, c.Volumes, c.Tasks["shop"] = []swarm.Volume{{Name: "data"}}, nil, c.Tasks["shop"][1:]
+	}),
 	"host-directory-unavailable": always(func(c *problemCluster) {
 		c.lose(3).Availability = swarm.NodeDrained
 		task := c.addTask("db", 1, "w2", swarm.TaskRejected, time.Hour)
