@@ -143,10 +143,7 @@ func asBackup(c copies.Copy) swarm.Backup {
 func (l layout) usesInPlace(request control.RestoreRequest, step restoreStep, list copies.List) bool {
 	from := step.from
 	whole := step.slots == "" || from.Slots == "" || from.Slots == step.slots
-	shared := slices.ContainsFunc(l.copies, func(v swarm.KeptVolume) bool { // with replicas that must keep their directories
-		return v.Slots.Overlaps(from.Slots) && v.Slots.Without(from.Slots) != "" && l.directories(v.Slots) != nil
-	})
-	if from.Volume != l.id || !whole || shared || request.Node != "" && request.Node != from.Node {
+	if from.Volume != l.id || !whole || l.sharedBeyond(from) || request.Node != "" && request.Node != from.Node {
 		return false
 	}
 	switch from.Kind {
@@ -156,6 +153,13 @@ func (l layout) usesInPlace(request control.RestoreRequest, step restoreStep, li
 		return request.Node != "" || len(l.services) == 0 || !list.OfSlots(from.Slots).Intact()
 	}
 	return false
+}
+
+// sharedBeyond reports whether a copy's replicas now share their node's files with others, which must keep their directories.
+func (l layout) sharedBeyond(from copies.Copy) bool {
+	return slices.ContainsFunc(l.copies, func(v swarm.KeptVolume) bool {
+		return v.Slots.Overlaps(from.Slots) && v.Slots.Without(from.Slots) != "" && l.directories(v.Slots) != nil
+	})
 }
 
 // failsOver reports whether a failover does what a job would, but without copying: it promotes the standby

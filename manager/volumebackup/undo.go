@@ -34,8 +34,13 @@ func (m *Controller) BeginUndo(ctx context.Context, request control.AsideRequest
 				"see `gitswarm volume ls` and `gitswarm backup ls`")
 		}
 		view := t.Store.View()
+		l, err := t.layoutOf(ctx, view, request.Volume)
+		if err != nil {
+			return restoreJob{}, err
+		}
 		job, err := t.planUndo(ctx, view, from)
-		if errors.Is(err, ErrNoNode) && t.Store.Speaks(swarm.ChangeLevel) { // the data goes to the service instead
+		// The data is copied if it has to go to the service's node, or next to the directories of other replicas.
+		if needsCopy := errors.Is(err, ErrNoNode) || l.sharedBeyond(from); needsCopy && t.Store.Speaks(swarm.ChangeLevel) {
 			job, err = t.planFrom(ctx, view, control.RestoreRequest{Volume: request.Volume, Copy: from.ID, CopyNode: from.Node}, list)
 		}
 		job.Staging.SkipPreStart = request.SkipPreStart
