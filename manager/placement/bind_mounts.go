@@ -21,8 +21,15 @@ func preferBindMountNode(w *scheduler.Wanted, view *store.View, stackView reconc
 	}
 	tasks := stackView.Tasks
 	same := func(t *swarm.Task) bool { return t.Service == w.Service && t.Slot == w.Slot }
+	stored := storedDirectories(view, stackView, service)
 	if w.Home = task.DataNode; w.Home == "" {
-		w.Home, _ = storedDirectories(view, stackView, service).home(service, w.Slot)
+		w.Home, _ = stored.home(service, w.Slot)
+	}
+	for _, c := range stored.claims.To(service.DataDirectories()...) {
+		// That node would take the files that a user gave up for a share with the current data.
+		if c.Released && task.DataNode != "" && c.Node != task.DataNode {
+			w.Constraints = append(slices.Clone(w.Constraints), "node.id!="+string(c.Node))
+		}
 	}
 	for i := range tasks {
 		if t := &tasks[i]; same(t) && t.Node == w.Home && holds(t) {
