@@ -61,6 +61,7 @@ func (p *Placer) placeTasks(view *store.View, stackView reconciler.View, decide 
 		}
 		wanted = append(wanted, w)
 	}
+	yieldToSuccessors(wanted, pending)
 	p.protectSpread(wanted, stackView, pending, decide.Decision.Desire)
 	placements, victims := p.occupancy.placeOver(wanted, stoppedFirst(stackView, created, pending[len(created):]))
 	for _, task := range victims {
@@ -81,6 +82,25 @@ func (p *Placer) placeTasks(view *store.View, stackView reconciler.View, decide 
 		if placed.Node != "" && placement.Node != "" { // a global service's task has a node even if it is rejected
 			decide.Volumes = append(decide.Volumes, p.volumesOf(view, stackView, placed)...)
 		}
+	}
+}
+
+// yieldToSuccessors holds back a task while a newer one of its replica is about to create a volume. Placed
+// together, they could each create it on a node of their own.
+func yieldToSuccessors(wanted []scheduler.Wanted, pending []swarm.Task) {
+	newest := make(map[swarm.Replica]int)
+	for i, task := range pending {
+		if task.Run != nil || task.Slot == 0 || wanted[i].Blocked != "" || len(wanted[i].NewVolumes) == 0 {
+			continue
+		}
+		older, contested := newest[task.Replica()]
+		if newest[task.Replica()] = i; !contested {
+			continue
+		}
+		if task.Created.Before(pending[older].Created) {
+			newest[task.Replica()], older = older, i
+		}
+		wanted[older].Blocked = "its successor is creating its volume"
 	}
 }
 
