@@ -2,9 +2,12 @@ package placement
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/volumeslots"
+	"github.com/gitswarm/gitswarm/manager/scheduler"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/reconciler"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -85,6 +88,25 @@ func idleCopyNodes(stackView reconciler.View, task swarm.Task, kept []swarm.Kept
 		}
 	}
 	return nodes
+}
+
+// avoidIdleCopies makes a new replica try the idle nodes last. One that needs a node of its own never starts on
+// another replica's data, and waits if no other node is left.
+func avoidIdleCopies(w *scheduler.Wanted, view *store.View, service swarm.Service, id swarm.VolumeID, kept []swarm.KeptVolume, idle []swarm.NodeID) {
+	w.Failing = append(w.Failing, idle...)
+	if len(idle) == 0 || service.MaxPerNode != 1 || volumeslots.Directories(id, w.Service.Stack(), []swarm.Service{service}, "1") != nil {
+		return
+	}
+	for _, node := range idle {
+		w.Constraints = append(slices.Clone(w.Constraints), "node.id!="+string(node))
+	}
+	isFree := func(node swarm.Node) bool {
+		return TakesTasks(node) && service.Fits(&node) && !slices.ContainsFunc(kept, func(v swarm.KeptVolume) bool { return v.Node == node.ID })
+	}
+	if host, known := view.Node(idle[0]); known && !slices.ContainsFunc(view.Nodes(), isFree) {
+		w.Blocked = cmp.Or(w.Blocked, fmt.Sprintf("%[1]s has the data of a replica that was scaled away. Add a node, or delete that data with `gitswarm volume rm %[2]s --node %[1]s`",
+			host.Description.Hostname, view.VolumeName(id).Shown()))
+	}
 }
 
 // AdoptSlots returns the records that give a stack's volumes the slots that only its tasks imply so far.

@@ -55,7 +55,7 @@ func wantedBy(view *store.View, stackView reconciler.View, service swarm.Service
 			w.Volumes = append(w.Volumes, swarm.KeptVolume{ID: id, Node: node})
 		} else {
 			w.NewVolumes = append(w.NewVolumes, id)
-			w.Failing = append(w.Failing, idleCopyNodes(stackView, task, kept)...) // they come last too
+			avoidIdleCopies(&w, view, service, id, kept, idleCopyNodes(stackView, task, kept))
 		}
 	}
 	blockInRehearsal(&w, view, service, task)
