@@ -81,7 +81,9 @@ func (w *world) checkBudget() {
 		replaced := slices.ContainsFunc(stop.others, func(k container) bool { return k.replica() == stop.replica() })
 		st := w.stack(stop.stack())
 		vacated := st.Running == "" && st.Sync == "failed" && len(w.of(st.Name)) == 0
-		if !w.applies("budget", skipIf(unplanned, "the daemon restarted or the node was removed"),
+		announced := w.last.is("volume restore", "volume undo") && w.last.step == len(w.script) &&
+			strings.Contains(w.last.stderr, "the restore stops stack "+stop.stack()+",")
+		if !w.applies("budget", skipIf(announced, "a restore of the whole stack said that it stops it"), skipIf(unplanned, "the daemon restarted or the node was removed"),
 			skipIf(vacated, "a failed first deployment has stopped as a whole for its giver"),
 			skipIf(replaced, "the member's replacement already serves"),
 			skipIf(size(stop.service(), stop.group()) == 0, "the service joins or leaves its group")) {

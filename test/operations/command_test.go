@@ -308,8 +308,9 @@ func (w *world) follow(subject string) {
 				continue
 			}
 			tried[rest], w.advised = true, p.Advice != nil
+			down := len(w.down)
 			c := w.runSuggested(w.directoryOf(p.Subject), strings.Fields(rest))
-			if w.advised = false; c != nil && c == w.last && c.exit != 1 {
+			if w.advised = false; c != nil && c == w.last && c.exit != 1 || len(w.down) < down {
 				return // the other problems are out of date
 			}
 		}

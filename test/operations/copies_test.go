@@ -142,6 +142,9 @@ func slotOf(files string) int {
 	return slot
 }
 
+// replicaOf is slotOf for gitswarm, to which a single database is replica 1. Other services may have further copies.
+func replicaOf(files string) int { return max(1, slotOf(files)) }
+
 // rowsOf selects one database's rows among those of a volume.
 func (d *data) rowsOf(files string, all []string) []string {
 	return slices.DeleteFunc(slices.Clone(all), func(row string) bool {
@@ -179,7 +182,7 @@ func (w *world) sightings() map[string]sighting {
 func isLive(v api.Volume, files string) bool {
 	moved := v.Move != nil && v.Move.Ended != nil && v.Move.Problem == ""
 	current := v.Dropped == nil && !v.Unrecorded && !moved && v.Fault == ""
-	return current && storedName(v) == withoutSlot(files) && (slotOf(files) == 0 || slices.Contains(v.Slots, slotOf(files)))
+	return current && storedName(v) == withoutSlot(files) && (slotOf(files) == 0 && len(v.Slots) == 0 || slices.Contains(v.Slots, replicaOf(files)))
 }
 
 // survey extends the histories, and finds all copies. It must run before and after rows change.
@@ -225,8 +228,8 @@ func (w *world) copyOf(files string, s storedCopy, listed []status.Backup) (c da
 	for _, b := range listed {
 		if b.ID == c.id && w.data.onDisk(b.Volume) == s.volume {
 			c.doubtful = b.Drill != nil && b.Drill.Problem != ""
-			if slotOf(files) != 0 && b.Replicas != "" {
-				holds = swarm.SlotSet(b.Replicas).Has(slotOf(files))
+			if b.Replicas != "" {
+				holds = swarm.SlotSet(b.Replicas).Has(replicaOf(files))
 			}
 		}
 	}
@@ -247,6 +250,9 @@ func (w *world) dated(files string, c dataCopy, known copyList) dataCopy {
 		}
 		return old.place == c.place && slices.Equal(old.rows, c.rows)
 	})
+	if same := known.where(func(old dataCopy) bool { return old.kind == c.kind && old.id == c.id }); len(same) > 0 {
+		known = same
+	}
 	if len(known) > 0 {
 		c.asOf = slices.MaxFunc(known, func(a, b dataCopy) int { return a.asOf - b.asOf }).asOf
 	}

@@ -65,7 +65,8 @@ func (w *world) listDifference(files string) string {
 		return "" // there is no cluster, an older one, or no such volume
 	}
 	listed = slices.DeleteFunc(listed, func(entry status.VolumeCopy) bool {
-		return !entry.Reachable || slotOf(files) != 0 && !swarm.SlotSet(entry.Replicas).Has(slotOf(files))
+		ofAny := slotOf(files) == 0 && entry.Replicas == ""
+		return !entry.Reachable || !ofAny && !swarm.SlotSet(entry.Replicas).Has(replicaOf(files))
 	})
 	known := w.reachable(w.data.copies[files])
 	for _, c := range known.withRows() {

@@ -16,6 +16,7 @@ var copyOperations = []operation{
 	{12, multiNode, "gitswarm volume failover {lost} --yes"},
 	{6, multiNode, "gitswarm volume restore {lost}"},
 	{2, multiNode, "gitswarm volume abandon {lost} --yes"},
+	{4, multiNode, "gitswarm volume abandon {lost-directory} --yes"},
 	{3, multiNode, "gitswarm volume adopt {left-behind}"},
 	{6, multiNode, "follow {lost}"},
 	{4, multiNode, "gitswarm volume backup {protected}"},
@@ -119,6 +120,8 @@ func (g *generator) fromCopies(kind string) (list []string) {
 		switch {
 		case kind == "data-node" && slices.Contains(g.workers(), h.node):
 			list = append(list, h.node)
+		case kind == "lost-directory" && strings.HasPrefix(files, "/") && slices.Contains(g.down, h.node):
+			list = append(list, files+" --node "+h.node)
 		case strings.HasPrefix(files, "/"):
 		case kind == "lost" && g.isLost(files), kind == "protected" && len(copies.ofKind(inPlace).on(h.node)) > 0 && !g.isLost(files),
 			kind == "restorable" && len(copies.ofKind(backup)) > 0, kind == "set-aside" && len(copies.ofKind(aside)) > 0:

@@ -173,6 +173,9 @@ func (w *world) adoptYields(c *command, files string) (copyList, string) {
 
 func (w *world) abandonYields(c *command, files string) (copyList, string) {
 	empty := copyList{{kind: inPlace, place: "any node"}}
+	if strings.HasPrefix(files, "/") {
+		return slices.Concat(empty, w.unchanged(files)), "a host directory was abandoned, which deletes no file"
+	}
 	if w.advised {
 		return empty, "advice uses abandon only to start empty"
 	}

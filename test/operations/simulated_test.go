@@ -97,6 +97,7 @@ type simulatedCluster struct {
 	eventLog
 	*images
 	dir      string
+	clock    clockLog
 	forge    *forge
 	s3       *simulatedS3
 	managers []string // their addresses
@@ -200,6 +201,7 @@ func (c *simulatedCluster) hasCommand(args []string) bool {
 func (c *simulatedCluster) hasFeature(string) bool { return true }
 
 func (c *simulatedCluster) containers() (running []container) {
+	c.clock.note()
 	for _, n := range c.nodes {
 		running = append(running, n.containers()...)
 	}
