@@ -347,7 +347,8 @@ func TestPromotionSetsDataAsideAndCanBeRepeated(t *testing.T) {
 func TestTheCopyOfAReplacedVolumeIsRetained(t *testing.T) {
 	p := setup(t)
 	must(t, writeAt(p.file("f"), 0, []byte("precious")))
-	p.sync(swarm.SyncConsistent)
+	taken := p.sync(swarm.SyncConsistent).Taken
+	must(t, os.Chtimes(p.from.path(data), time.Time{}, taken)) // see Volumes.RetireCopy
 	old := describe(t, p.from.path(data))
 
 	must(t, os.RemoveAll(p.file("")))
