@@ -106,8 +106,11 @@ func (t *term) backsUpMember(view *store.View, stack quorum.Stack, group quorum.
 }
 
 // checkRestoreBudget is checkBudget for the copies that a restore replaces. A site recovery has no quorum to
-// protect, and may have to put several members on one node.
+// protect, and may have to put several members on one node. The restore of a whole stack stops all members anyway.
 func (t *term) checkRestoreBudget(ctx context.Context, view *store.View, r swarm.Restore) error {
+	if r.Staging.Set != "" {
+		return nil
+	}
 	for _, v := range replacedOnReadyNodes(view, r) {
 		err := t.checkBudget(ctx, view, r.Volume, v.Node)
 		if err == nil || r.Staging.OnlyIfLost {
@@ -125,6 +128,15 @@ func (t *term) checkRestoreBudget(ctx context.Context, view *store.View, r swarm
 		return err
 	}
 	return nil
+}
+
+// checkRestoreCanBegin returns the errors of checkRestoreBudget that waiting cannot end; see awaitIdle.
+func (t *term) checkRestoreCanBegin(ctx context.Context, view *store.View, r swarm.Restore) error {
+	err := t.checkRestoreBudget(ctx, view, r)
+	if _, transient := errors.AsType[transientError](err); transient {
+		return nil
+	}
+	return err
 }
 
 // hasLostCopy reports whether a member's copy of a volume is on a node that is down or was removed.

@@ -121,11 +121,7 @@ func (t *term) planStaged(ctx context.Context, view *store.View, l layout, reque
 		backup = swarm.Backup{Stamp: recordOn(view, volume, job.Node).Stamp}
 	}
 	stampStaged(view, &job.Restore, backup)
-	err = t.checkRestoreBudget(ctx, view, job.Restore)
-	if _, transient := errors.AsType[transientError](err); transient { // see awaitIdle
-		err = nil
-	}
-	return job, err
+	return job, t.checkRestoreCanBegin(ctx, view, job.Restore)
 }
 
 // planDrill decides where to run a drill of a backup.

@@ -171,7 +171,7 @@ func (t *term) planUndo(ctx context.Context, view *store.View, from copies.Copy)
 	if replaced.Stamp.UID != job.After.UID {
 		job.After.Replaces = replaced.Stamp.UID
 	}
-	return job, t.checkNoJobs(view, volume, job.Node)
+	return job, cmp.Or(t.checkNoJobs(view, volume, job.Node), t.checkRestoreCanBegin(ctx, view, job.Restore))
 }
 
 // checkUndoNode returns an error if the job's service would have to start on a node that does not suit it.
