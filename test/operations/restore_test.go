@@ -260,8 +260,9 @@ func (w *world) forReplica(c *command, files string, want expectation) expectati
 		return slices.ContainsFunc(w.data.copies[other].withRows(), func(k dataCopy) bool { return began < 0 || k.asOf < began })
 	}
 	runs := slices.ContainsFunc(w.running, func(k container) bool { return k.files() == files })
+	isRemoved := func(node string) bool { return !w.isUp(node) && !slices.Contains(w.down, node) }
 	switch byDefault := c.is("volume restore") && c.namedCopy() == ""; {
-	case c.is("volume abandon") && (node == "" || node == h.node || w.isLost(files) && !w.isUp(node)):
+	case c.is("volume abandon") && (node == "" || node == h.node || isRemoved(node) && isRemoved(h.node)): // then it is named by its ID
 	case w.isLost(files):
 		want.copies = nil
 	case len(want.copies) == 0, c.is("volume abandon"), c.has("--replica") && !swarm.SlotSet(c.flag("--replica")).Has(slotOf(files)):

@@ -377,7 +377,9 @@ func (w *world) volumes() (names []string) {
 }
 
 func (w *world) observe() error {
-	w.observation = observation{running: slices.DeleteFunc(w.cluster.containers(), func(c container) bool { return c.oneOff || c.preview() != "" })}
+	w.observation = observation{running: slices.DeleteFunc(w.cluster.containers(), func(c container) bool {
+		return c.oneOff || c.preview() != "" || strings.HasPrefix(c.volume, ".staged/") // the last verifies a restore
+	})}
 	return w.get("/v1/status", &w.status)
 }
 
