@@ -64,7 +64,7 @@ func sendFile(to io.Writer, file io.Reader, format fileFormat, load loader) erro
 	return nil
 }
 
-// planFile is planRestore for a file that identifyFile has described.
+// planFile is planFrom for a file that identifyFile has described.
 func (t *term) planFile(ctx context.Context, view *store.View, request control.RestoreRequest, format fileFormat) (job restoreJob, load loader, err error) {
 	file := format.backup
 	file.Volume = request.Volume

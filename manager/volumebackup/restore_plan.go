@@ -40,12 +40,7 @@ type restoreJob struct {
 	upload      io.ReadCloser // the file that takes the place of a backup
 }
 
-// planRestore checks a request and decides what to restore where.
-func (t *term) planRestore(ctx context.Context, view *store.View, request control.RestoreRequest) (restoreJob, error) {
-	return t.planFrom(ctx, view, request, copiesOf(view, cmp.Or(request.From, request.Volume)))
-}
-
-// planFrom is planRestore with the list of the source's copies.
+// planFrom checks a request, and decides which of the source's copies to restore where.
 func (t *term) planFrom(ctx context.Context, view *store.View, request control.RestoreRequest, list copies.List) (job restoreJob, err error) {
 	if err := checkIdle(view, request.Volume); err != nil {
 		return job, err
