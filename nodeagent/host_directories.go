@@ -66,12 +66,29 @@ func (w *worker) awaitHostDirectories(ctx context.Context) error {
 			w.reportWaiting(w.setMissingDirectory(lost.target))
 		}
 		if lost.target == "" {
+			w.noteEmptyStart(ctx)
 			return nil
 		}
 		if err := sleep.For(ctx, emptyDirectoryPoll); err != nil {
 			return err
 		}
 	}
+}
+
+// noteEmptyStart records which host directories have no files before the container can write any.
+func (w *worker) noteEmptyStart(ctx context.Context) {
+	w.mu.Lock()
+	mounts := w.watchedMounts()
+	w.mu.Unlock()
+	var empty uint64
+	for _, m := range mounts {
+		if w.agent.hostDirs.IsEmpty(ctx, m.Path) {
+			empty |= m.bit
+		}
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.seen.StartedEmpty = empty
 }
 
 // setMissingDirectory returns the message of a task that waits for the mount at target, which may be empty.

@@ -51,7 +51,7 @@ type StrayData struct {
 	Path     string `cbor:"1,keyasint,omitempty"` // in the container; empty if there is no such data
 	Layer    bool   `cbor:"2,keyasint,omitempty"` // it is in the container's writable layer, not in an anonymous volume
 	Database bool   `cbor:"3,keyasint,omitempty"` // the files are those of a database server
-	Only     bool   `cbor:"4,keyasint,omitempty"` // the container's other writable mounts have no files
+	Only     bool   `cbor:"4,keyasint,omitempty"` // the container's named volumes have no files
 }
 
 // IsMainData reports whether a copy of the container's named volumes would lack what matters most.

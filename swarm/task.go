@@ -257,6 +257,8 @@ type TaskStatus struct {
 	MissingDirectory string `cbor:"365,keyasint,omitempty" json:",omitempty"`
 	// EmptyMounts has bit i set if the node has never seen a file in the host directory of the spec's i-th mount.
 	EmptyMounts uint64 `cbor:"366,keyasint,omitempty" json:",omitempty"`
+	// StartedEmpty has bit i set if that directory had no files when the container was created.
+	StartedEmpty uint64 `cbor:"367,keyasint,omitempty" json:",omitempty"`
 
 	Stray StrayData `cbor:"361,keyasint,omitzero" json:",omitzero"` // reported only with Startup.Protected
 }

@@ -27,6 +27,9 @@ type Claim struct {
 
 	// TakenOver is set once another service has continued with the files, which may have left the node since.
 	TakenOver bool `cbor:"10,keyasint,omitempty"`
+
+	// Local is set if the directory had no files while the replica had some on another node, so it is no shared mount.
+	Local bool `cbor:"11,keyasint,omitempty"`
 }
 
 // Key identifies a claim. The keys of a stack's claims begin with its name and a slash.
@@ -96,6 +99,15 @@ func (l Claims) Home(id swarm.ServiceID, slot int, service *swarm.Service, write
 	return own, found
 }
 
+// Outdated returns the claims to a directory on other nodes than home whose files are not the current ones: a user
+// gave them up, or the replica left them behind. A node cannot tell such files from a shared mount.
+func (l Claims) Outdated(home swarm.NodeID) Claims {
+	return l.Where(func(c Claim) bool {
+		isLocalHome := func(other Claim) bool { return other.Node == home && other.Path == c.Path && other.Local }
+		return c.Node != home && (c.Released || c.Local || slices.ContainsFunc(l, isLocalHome))
+	})
+}
+
 // Writes reports whether the claim's service writes its directory in a revision of its stack, which may be nil.
 func Writes(stack *swarm.Stack, c Claim) bool {
 	service, _ := stack.Service(c.Service.Name())
@@ -125,6 +137,8 @@ type Use struct {
 	Path    string
 	Empty   bool // see Claim.Empty
 	Running bool // the task Runs, and its node is up
+
+	StartedEmpty bool // the directory had no files before the task's container
 }
 
 type replicaPath struct {
@@ -197,6 +211,8 @@ func latest(uses []Use) (found []Use) {
 // has the replica's claims to the path. A task that has ended revives no claim that was abandoned.
 func (l Claims) after(use Use, own Claims) (next Claim, changed bool) {
 	next = use.claim()
+	leftBehind := func(c Claim) bool { return c.Node != next.Node && c.HasData() && c.Since.Before(next.Since) }
+	next.Local = use.StartedEmpty && slices.ContainsFunc(own, leftBehind)
 	at := slices.IndexFunc(own, func(c Claim) bool { return c.Node == next.Node })
 	if at < 0 {
 		for _, c := range l.Where(func(c Claim) bool { return c.Directory() == next.Directory() }) {
@@ -208,11 +224,11 @@ func (l Claims) after(use Use, own Claims) (next Claim, changed bool) {
 	}
 	old := own[at]
 	if old.Released {
-		next.Abandoned, next.Served = old.Abandoned, old.Served || next.Served
+		next.Abandoned, next.Served, next.Local = old.Abandoned, old.Served || next.Served, old.Local || next.Local
 		return next, use.Running || next.Since.After(old.Abandoned)
 	}
 	renewed := old
-	renewed.Served, renewed.Empty = old.Served || next.Served, old.Empty && next.Empty
+	renewed.Served, renewed.Empty, renewed.Local = old.Served || next.Served, old.Empty && next.Empty, old.Local || next.Local
 	ranElsewhere := func(c Claim) bool { return c.Since.After(old.Since) && c.Since.Before(next.Since) }
 	returned := old.TakenOver && next.Since.After(old.Since) && use.Running || slices.ContainsFunc(own, ranElsewhere)
 	if next.Served && returned {

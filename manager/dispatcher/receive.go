@@ -183,6 +183,7 @@ func sanitized(s swarm.TaskStatus) swarm.TaskStatus {
 		Output: strings.ToValidUTF8(s.Output[:min(len(s.Output), swarm.MaxPreStartOutput)], "?"),
 
 		MissingDirectory: strings.ToValidUTF8(shorten.Prefix(s.MissingDirectory, maxMessage), "?"), EmptyMounts: s.EmptyMounts,
+		StartedEmpty: s.StartedEmpty,
 
 		Incomplete: strings.ToValidUTF8(shorten.Prefix(s.Incomplete, maxMessage), "?"), Stray: s.Stray,
 	}

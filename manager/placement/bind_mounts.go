@@ -25,9 +25,8 @@ func preferBindMountNode(w *scheduler.Wanted, view *store.View, stackView reconc
 	if w.Home = task.DataNode; w.Home == "" {
 		w.Home, _ = stored.home(service, w.Slot)
 	}
-	for _, c := range stored.claims.To(service.DataDirectories()...) {
-		// That node would take the files that a user gave up for a share with the current data.
-		if c.Released && task.DataNode != "" && c.Node != task.DataNode {
+	if task.DataNode != "" {
+		for _, c := range stored.claims.To(service.DataDirectories()...).Outdated(task.DataNode) {
 			w.Constraints = append(slices.Clone(w.Constraints), "node.id!="+string(c.Node))
 		}
 	}

@@ -95,8 +95,11 @@ func usesBy(view *store.View, service *swarm.Service, mounts []swarm.Mount, task
 		}
 		running := hostdir.Runs(task) && node.State != swarm.NodeDown
 		for _, m := range mounts {
-			empty := task.Status.EmptyMounts&hostdir.Bit(&service.Task, m.Target) != 0
-			uses = append(uses, hostdir.Use{Task: task, Path: hostdir.Path(m), Empty: empty, Running: running})
+			bit := hostdir.Bit(&service.Task, m.Target)
+			uses = append(uses, hostdir.Use{
+				Task: task, Path: hostdir.Path(m), Running: running,
+				Empty: task.Status.EmptyMounts&bit != 0, StartedEmpty: task.Status.StartedEmpty&bit != 0,
+			})
 		}
 	}
 	return uses

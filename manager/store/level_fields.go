@@ -403,6 +403,7 @@ var since = sync.OnceValue(func() map[string]int {
 
 		fieldOf[swarm.TaskStatus]("MissingDirectory"): swarm.ChangeLevel,
 		fieldOf[swarm.TaskStatus]("EmptyMounts"):      swarm.ChangeLevel,
+		fieldOf[swarm.TaskStatus]("StartedEmpty"):     swarm.ChangeLevel,
 		fieldOf[Decide]("HostDirectories"):            swarm.ChangeLevel,
 		fieldOf[Command]("AbandonDirectory"):          swarm.ChangeLevel,
 		fieldOf[row]("HostDirectory"):                 swarm.ChangeLevel,

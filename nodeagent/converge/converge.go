@@ -61,6 +61,7 @@ type Observed struct {
 
 	MissingDirectory string // see swarm.TaskStatus
 	EmptyMounts      uint64 // likewise
+	StartedEmpty     uint64 // likewise
 
 	Stray *swarm.StrayData // nil while the last report stands
 }

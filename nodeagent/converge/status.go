@@ -22,6 +22,7 @@ func Status(want *swarm.AssignedTask, seen Observed) swarm.TaskStatus {
 	if status.State.Running() {
 		status.Incomplete = seen.Incomplete
 	}
+	status.StartedEmpty = cmp.Or(seen.StartedEmpty, seen.Last.StartedEmpty)
 	if status.EmptyMounts = seen.EmptyMounts; status.State == swarm.TaskPreparing && seen.MissingDirectory != "" {
 		status.MissingDirectory, status.Message = seen.MissingDirectory, seen.Awaits
 	}

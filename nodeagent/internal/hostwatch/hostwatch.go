@@ -94,6 +94,12 @@ func (r *Record) Lost(ctx context.Context, m Mount) (lost bool, _ error) {
 	return lost, err
 }
 
+// IsEmpty reports whether a directory is missing or has no files. It reports false for one that cannot be read.
+func (r *Record) IsEmpty(ctx context.Context, path string) bool {
+	now, ok := r.look(ctx, path)
+	return ok && !now.hasFiles
+}
+
 // Observe records the state of a directory on which a container is running, or has just ended. It reports
 // whether the directory is known never to have had a file.
 func (r *Record) Observe(ctx context.Context, m Mount, running bool) (empty bool, _ error) {
