@@ -28,7 +28,7 @@ var readOnly = list(`backup, stack, stack ls,
 	network, network check, network inspect, network ls, node, node inspect, node ls, node ps, notify ls, plan, policy ls, policy test,
 	port-forward, preview, preview inspect, preview ls, ps, registry, registry ls, route check, route ls, secret, secret ls, secret public-key,
 	secret recipient, source, source inspect, source ls, stats, status, user ls, ui, validate, version, backup ls,
-	backup download, volume open, volume inspect, volume ls`)
+	backup download, volume inspect, volume ls`)
 
 // excluded gives the reason why each other command is not generated.
 var excluded = map[string]string{

@@ -86,5 +86,5 @@ func (w *world) fromOtherStack(c *command, files string) (copyList, string) {
 	case strings.Contains(c.stderr, "copying its current data") && !strings.Contains(c.stderr, "using its older backups"):
 		return w.unchanged(source), "the command said that it copies the current data of " + source
 	}
-	return w.beforeEmptyStart(source, w.reachable(w.data.copies[source]).ofKind(backup)), "the newest backup of " + source + " is the default"
+	return w.newestBackup(source), "the newest backup of " + source + " is the default"
 }

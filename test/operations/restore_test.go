@@ -60,7 +60,11 @@ func (w *world) restoreYields(c *command, files string) (copyList, string) {
 	case w.isLost(files):
 		return w.newestUsable(files), "the data is lost, and the newest usable copy is the default"
 	}
-	return w.beforeEmptyStart(files, all.ofKind(backup)), "the newest backup is the default"
+	return w.newestBackup(files), "the newest backup is the default"
+}
+
+func (w *world) newestBackup(files string) copyList {
+	return w.beforeEmptyStart(files, w.reachable(w.data.copies[files]).ofKind(backup))
 }
 
 // readDownload returns a database's part of a downloaded backup.
@@ -79,19 +83,24 @@ func (w *world) checkDownload(c *command) {
 	if w.data.histories[files] == nil {
 		return // replicas have one each
 	}
-	want, got := w.beforeEmptyStart(files, w.reachable(w.data.copies[files]).ofKind(backup)), w.readDownload(files, c.flag("-o"))
+	want, got := w.newestBackup(files), w.readDownload(files, c.flag("-o"))
 	if w.applies("copy of download") && (len(got) == 0 || !want.has(got[0].rows)) {
 		w.fail("copy of download", "the download of %s is %v, but the newest backup is %v", files, got, want)
 	}
 }
 
-// checkOpened verifies that `volume open` shows the rows of the copy that a restore would take.
+// checkOpened verifies that `volume open` shows the rows of the copy that it names, or of the newest backup.
 func (w *world) checkOpened(c *command) {
 	files := w.data.onDisk(c.target())
 	if c.exit != 0 || w.data.histories[files] == nil {
 		return
 	}
-	want, reason := w.restoreYields(c, files)
+	want, reason := w.newestBackup(files), "the newest backup is the default"
+	if c.namedCopy() != "" {
+		want, reason = w.restoreYields(c, files)
+	} else if len(want) == 0 {
+		want, reason = w.undoYields(c, files)
+	}
 	if rows := strings.Fields(c.stdout); w.applies("copy of open") && !want.has(rows) {
 		w.fail("copy of open", "the open copy of %s has %v, but %s: %v", files, rows, reason, want)
 	}
@@ -223,6 +232,9 @@ func (w *world) expectCopy(c *command, files string, yields func(*world, *comman
 	} else {
 		want.copies, want.reason = yields(w, c, files)
 	}
+	if slotOf(files) == 0 && w.coversOtherCopy(c, files) {
+		return expectation{want.check, "the command is about the copy of another service's replica", w.unchanged(files)}
+	}
 	if w.isLost(files) && len(want.copies) > 0 { // the command may fail after the switch, or leave this replica out
 		w.data.permitted[files] = want
 		w.checkAdvisedCopy(c, files, want.copies)
@@ -232,6 +244,17 @@ func (w *world) expectCopy(c *command, files string, yields func(*world, *comman
 		return w.forReplica(c, files, want)
 	}
 	return want
+}
+
+// coversOtherCopy reports whether a command leaves a database alone, because it concerns the copy that a second
+// replica of another service has of the same volume.
+func (w *world) coversOtherCopy(c *command, files string) bool {
+	if node := c.flag("--node"); c.is("volume abandon") && !w.isLost(files) {
+		return node != "" && node != w.data.histories[files].node
+	}
+	restoring := "restoring " + w.data.nameOf(files)
+	return strings.Contains(c.stderr, restoring+" of replica ") && !strings.Contains(c.text(), restoring+" on ") &&
+		!strings.Contains(c.text(), w.data.nameOf(files)+" from ")
 }
 
 // checkRefusal verifies that a command does not wait for a node that is down if the right copy is elsewhere.
