@@ -181,7 +181,7 @@ func (r *released) expectState() {
 		missing = nil
 		for command, want := range pending {
 			output, exit := r.Run(r.t.Context(), append(strings.Fields(command), "-o", "json")...)
-			got, err := decodeJSON(output)
+			got, err := decodeJSON(warningLine.ReplaceAllString(output, ""))
 			if exit > 2 || err != nil { // 1 and 2 report problems with stacks
 				missing = append(missing, fmt.Sprintf("%s: exit %d, %v: %s", command, exit, err, output))
 				continue
@@ -197,6 +197,9 @@ func (r *released) expectState() {
 		r.t.Fatalf("%v:\n%s", err, strings.Join(missing, "\n"))
 	}
 }
+
+// warningLine matches what a command prints to standard error, as when the recorded bucket no longer exists.
+var warningLine = regexp.MustCompile(`(?m)^warning: .*\n`)
 
 // decodeJSON decodes a single JSON value, or a stream of values as a list.
 func decodeJSON(text string) (any, error) {
