@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -79,17 +80,49 @@ func restoresOfStack(ctx context.Context, client *cli.Client, stack string) (res
 	return slices.DeleteFunc(restores, func(r status.Restore) bool { return string(swarm.ServiceID(r.Volume).Stack()) != stack }), err
 }
 
+// lastStackRestore returns the ID of the restore that an undo of a stack reverses. It fails if a volume has
+// been deleted or replaced since, because the undo would then bring back older data than the user means.
 func lastStackRestore(ctx context.Context, client *cli.Client, stack string) (id string, err error) {
 	restores, err := restoresOfStack(ctx, client, stack)
+	if err != nil {
+		return "", err
+	}
+	restores = slices.DeleteFunc(restores, func(r status.Restore) bool { return r.Phase != "done" })
 	for _, r := range restores {
-		if r.Phase == "done" {
-			id = max(id, r.Set)
+		id = max(id, r.Set)
+	}
+	if id == "" {
+		return "", fmt.Errorf("stack %s was not restored as a whole within the last day; to bring back one volume, name it as %[1]s/VOLUME", stack)
+	}
+	var advice []string
+	for _, r := range restores {
+		if r.Set != id {
+			continue
+		}
+		var list []status.VolumeCopy
+		if err := client.Get(ctx, "/v1/volumes/copies", url.Values{"volume": {r.Volume}}, &list); err != nil {
+			return "", err
+		}
+		if replacedSince(r, list) {
+			advice = append(advice, fmt.Sprintf("to bring back the later data of %s, run `gitswarm volume undo %[1]s`", r.Volume))
 		}
 	}
-	if id == "" && err == nil {
-		err = fmt.Errorf("stack %s was not restored as a whole within the last day; to bring back one volume, name it as %[1]s/VOLUME", stack)
+	if len(advice) > 0 {
+		return "", fmt.Errorf("undo stack %s: data was deleted or replaced after its last restore\n%s\n"+
+			"to return to the data from before that restore, run `gitswarm volume restore %[1]s %[3]s`", stack, strings.Join(slices.Compact(advice), "\n"), id)
 	}
-	return id, err
+	return id, nil
+}
+
+// replacedSince reports whether data that was in use after a restore had ended is now set aside.
+func replacedSince(r status.Restore, list []status.VolumeCopy) bool {
+	return slices.ContainsFunc(list, func(c status.VolumeCopy) bool {
+		isLive := func(live status.VolumeCopy) bool { // c is then a retired standby copy
+			return live.Kind == string(copies.Live) && live.UID == c.UID && live.Generation == c.Generation
+		}
+		later := c.ID != r.ID && c.Taken != nil && c.Taken.After(r.Since)
+		return c.Kind == string(copies.Aside) && c.Defect != string(copies.Empty) && later && !slices.ContainsFunc(list, isLive)
+	})
 }
 
 // cancelStackRestore cancels one restore of the stack, which takes the rest of its set with it.

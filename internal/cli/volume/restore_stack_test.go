@@ -1,0 +1,30 @@
+package volume
+
+import (
+	"testing"
+	"time"
+
+	"github.com/gitswarm/gitswarm/manager/status"
+)
+
+func TestUndoOfAStackNoticesDataThatWasReplacedLater(t *testing.T) {
+	restore := status.Restore{ID: "restore", Since: time.Now()}
+	before, after := restore.Since.Add(-time.Minute), restore.Since.Add(time.Minute)
+	live := status.VolumeCopy{ID: "live", Kind: "live", UID: "a", Generation: 3, Taken: &after}
+	for name, test := range map[string]struct {
+		other status.VolumeCopy
+		want  bool
+	}{
+		"deleted later":                {status.VolumeCopy{Kind: "aside", UID: "b", Generation: 3, Taken: &after}, true},
+		"replaced by another restore":  {status.VolumeCopy{Kind: "aside", UID: "a", Generation: 2, Taken: &after}, true},
+		"set aside earlier":            {status.VolumeCopy{Kind: "aside", UID: "a", Generation: 1, Taken: &before}, false},
+		"its own, with a skewed clock": {status.VolumeCopy{ID: "restore", Kind: "aside", UID: "a", Generation: 2, Taken: &after}, false},
+		"retired standby copy":         {status.VolumeCopy{Kind: "aside", UID: "a", Generation: 3, Taken: &after}, false},
+		"empty volume":                 {status.VolumeCopy{Kind: "aside", UID: "b", Defect: "empty", Taken: &after}, false},
+		"backup":                       {status.VolumeCopy{Kind: "backup", UID: "a", Generation: 2, Taken: &after}, false},
+	} {
+		if got := replacedSince(restore, []status.VolumeCopy{live, test.other}); got != test.want {
+			t.Errorf("%s: got %t, want %t", name, got, test.want)
+		}
+	}
+}
