@@ -4,12 +4,14 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/security/secretspec"
 	"github.com/gitswarm/gitswarm/manager/internal/dbdump"
+	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -86,6 +88,31 @@ func (t *term) testLogin(ctx context.Context, job *restoreJob) error {
 		job.loginWorks = t.Nodes.Command(limited, swarm.ExecRequest{Task: replica.ID, Args: dbdump.LogIn(job.database())}, nil, io.Discard) == nil
 	}
 	return nil
+}
+
+// loginMayDiffer reports whether the data that an undo would rename into place may refuse the service's login,
+// because its variables or secrets have changed since. Such data has to be staged, so that keepLogin sees it.
+func (t *term) loginMayDiffer(ctx context.Context, view *store.View, job restoreJob) bool {
+	replica, _ := newestReplica(view, job.Restore)
+	hasAccounts := job.database() != "" && job.database() != swarm.Redis
+	canAdopt := replica.Status.State == swarm.TaskHealthy && job.service.Quorum == "" && t.Store.Speaks(swarm.ChangeLevel)
+	if !hasAccounts || !canAdopt || job.from.Defect == copies.Empty {
+		return false
+	}
+	record, _ := view.Stack(job.Service.Stack())
+	at := slices.IndexFunc(record.History, func(e swarm.Ended) bool {
+		return e.Phase == swarm.PhaseHealthy && !e.Over.After(job.from.Taken)
+	})
+	if at < 0 { // the data is older than the history
+		return len(record.History) > 0
+	}
+	stack, err := t.contents(ctx, record.History[at].To.Content)
+	if err != nil {
+		return true
+	}
+	then, _ := stack.Service(job.service.Name)
+	sameContent := func(a, b swarm.File) bool { return a.Content == b.Content }
+	return !maps.Equal(then.Task.Env, job.service.Task.Env) || !slices.EqualFunc(then.Task.Files, job.service.Task.Files, sameContent)
 }
 
 // keepLogin adopts a stack's own files if they refuse a login that worked, as after a change of password.

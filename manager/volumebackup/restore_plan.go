@@ -60,7 +60,7 @@ func (t *term) planFrom(ctx context.Context, view *store.View, request control.R
 	from := steps[0].from
 	if l.usesInPlace(request, steps[0], list) {
 		job, err = t.planUndo(ctx, view, from)
-		if err == nil || len(l.services) == 0 {
+		if asItIs := err == nil && (request.SkipVerify || !t.loginMayDiffer(ctx, view, job)); asItIs || len(l.services) == 0 {
 			job.next, job.Staging.SkipPreStart = steps[1:], request.SkipPreStart
 			return job, err
 		}

@@ -39,8 +39,10 @@ func (m *Controller) BeginUndo(ctx context.Context, request control.AsideRequest
 			return restoreJob{}, err
 		}
 		job, err := t.planUndo(ctx, view, from)
-		// The data is copied if it has to go to the service's node, or next to the directories of other replicas.
-		if needsCopy := errors.Is(err, ErrNoNode) || l.sharedBeyond(from); needsCopy && t.Store.Speaks(swarm.ChangeLevel) {
+		// The data is copied if it has to go to the service's node, next to the directories of other replicas,
+		// or may need the current password.
+		needsCopy := errors.Is(err, ErrNoNode) || l.sharedBeyond(from) || err == nil && t.loginMayDiffer(ctx, view, job)
+		if needsCopy && t.Store.Speaks(swarm.ChangeLevel) {
 			job, err = t.planFrom(ctx, view, control.RestoreRequest{Volume: request.Volume, Copy: from.ID, CopyNode: from.Node}, list)
 		}
 		job.Staging.SkipPreStart = request.SkipPreStart
