@@ -158,6 +158,39 @@ func (t *term) adoptFiles(ctx context.Context, job *restoreJob) error {
 	return err
 }
 
+// expectDatabase returns an error if the running service has a database in the volume, and the staged files
+// have none. Its image would create an empty one there and pass the verification.
+func (t *term) expectDatabase(ctx context.Context, job *restoreJob) error {
+	spec, err := t.unsealed(ctx, job.service.Task)
+	if err != nil {
+		return environmentError{err}
+	}
+	findOwner, _ := dbdump.AdoptFiles(job.database(), spec)
+	replica, _ := newestReplica(t.Store.View(), job.Restore)
+	if findOwner == nil || replica.Status.State != swarm.TaskHealthy {
+		return nil
+	}
+	limited, cancel := context.WithTimeout(ctx, loginTimeout)
+	defer cancel()
+	live, staged := lastLine{limit: 100}, lastLine{limit: 100}
+	request := swarm.ExecRequest{Task: replica.ID, Args: findOwner, Env: t.restoreEnv(job)}
+	if hasDatabase := t.Nodes.Command(limited, request, nil, &live) == nil && live.String() != ""; !hasDatabase {
+		return nil // a server can have other volumes
+	}
+	if request.Task, err = t.startCommandHost(ctx, job); err != nil {
+		return err
+	}
+	if err := t.command(ctx, request, nil, &staged); err != nil {
+		return fmt.Errorf("look for the database in %s: %w", job.describeSource(), err)
+	}
+	if staged.String() == "" {
+		return fmt.Errorf("%s has no database, so %s would start empty; check that it is a copy of the right volume, or pass --skip-verify",
+			job.describeSource(), job.Service)
+	}
+	_, err = t.stopTask(ctx, request.Task)
+	return err
+}
+
 // dumpWarning returns what a built-in dump leaves out. The dump is better than none, so a check
 // that fails does not fail it.
 func (t *term) dumpWarning(ctx context.Context, kind swarm.DatabaseType, dump swarm.ExecRequest) string {

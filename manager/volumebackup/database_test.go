@@ -1,6 +1,8 @@
 package volumebackup
 
 import (
+	"context"
+	"io"
 	"testing"
 	"time"
 
@@ -46,4 +48,27 @@ func TestUndoIsStagedOnlyIfThePasswordMayHaveChanged(t *testing.T) {
 			c.want("volume", c.get("n1"), "aside")
 		})
 	}
+}
+
+// withoutDatabase finds the files of a database in the volume, but not in a staged copy.
+type withoutDatabase struct{ *stagingNodes }
+
+func (n withoutDatabase) Command(_ context.Context, request swarm.ExecRequest, _ io.Reader, output io.Writer) (err error) {
+	if task, _ := n.c.Store.View().Task(request.Task); !task.ForRestore() {
+		_, err = io.WriteString(output, "999:999\n")
+	}
+	return err
+}
+
+func TestOtherFilesDoNotReplaceADatabase(t *testing.T) {
+	inRestorable(t, archives(), func(c restorable) {
+		c.deployDatabase("old")
+		c.seed("2", asArchive, func(b *swarm.Backup) { b.Volume, b.Service = "shop/uploads", "shop/web" })
+		c.stepDown()
+		c.Nodes = withoutDatabase{c.nodes}
+		c.lead()
+		c.beginRestore(control.RestoreRequest{From: "shop/uploads"})
+		c.advance(time.Minute)
+		c.wantUnchanged("so shop/db would start empty")
+	})
 }

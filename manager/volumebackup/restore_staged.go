@@ -59,6 +59,7 @@ func (t *term) stage(ctx context.Context, job *restoreJob) error {
 		run    func(context.Context, *restoreJob) error
 	}{
 		{swarm.RestorePreparing, true, t.prepare},
+		{swarm.RestorePreparing, databaseFiles && !drill && (t.foreign(job) || job.Staging.Source != ""), t.expectDatabase},
 		{swarm.RestorePreparing, databaseFiles && t.foreign(job), t.adoptFiles},
 		{swarm.RestorePreparing, databaseFiles && !t.foreign(job), t.testLogin},
 		{swarm.RestoreHolding, !drill, t.stopVolume},
