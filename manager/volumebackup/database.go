@@ -158,7 +158,7 @@ func (t *term) adoptFiles(ctx context.Context, job *restoreJob) error {
 	return err
 }
 
-// expectDatabase returns an error if the running service has a database in the volume, and the staged files
+// expectDatabase returns an error if the service keeps a database in the volume, and the staged files
 // have none. Its image would create an empty one there and pass the verification.
 func (t *term) expectDatabase(ctx context.Context, job *restoreJob) error {
 	spec, err := t.unsealed(ctx, job.service.Task)
@@ -166,15 +166,8 @@ func (t *term) expectDatabase(ctx context.Context, job *restoreJob) error {
 		return environmentError{err}
 	}
 	findOwner, _ := dbdump.AdoptFiles(job.database(), spec)
-	replica, _ := newestReplica(t.Store.View(), job.Restore)
-	if findOwner == nil || replica.Status.State != swarm.TaskHealthy {
-		return nil
-	}
-	limited, cancel := context.WithTimeout(ctx, loginTimeout)
-	defer cancel()
-	live, staged := lastLine{limit: 100}, lastLine{limit: 100}
-	request := swarm.ExecRequest{Task: replica.ID, Args: findOwner, Env: t.restoreEnv(job)}
-	if hasDatabase := t.Nodes.Command(limited, request, nil, &live) == nil && live.String() != ""; !hasDatabase {
+	request, staged := swarm.ExecRequest{Args: findOwner, Env: t.restoreEnv(job)}, lastLine{limit: 100}
+	if findOwner == nil || !t.holdsDatabase(ctx, job, request) {
 		return nil // a server can have other volumes
 	}
 	if request.Task, err = t.startCommandHost(ctx, job); err != nil {
@@ -189,6 +182,21 @@ func (t *term) expectDatabase(ctx context.Context, job *restoreJob) error {
 	}
 	_, err = t.stopTask(ctx, request.Task)
 	return err
+}
+
+// holdsDatabase reports whether the service keeps its database in the volume. A healthy replica is asked with
+// findOwner. Without one, the mount's path decides.
+func (t *term) holdsDatabase(ctx context.Context, job *restoreJob, findOwner swarm.ExecRequest) bool {
+	replica, _ := newestReplica(t.Store.View(), job.Restore)
+	if replica.Status.State != swarm.TaskHealthy {
+		mounts := slices.DeleteFunc(slices.Clone(job.service.Task.Mounts), func(m swarm.Mount) bool { return !job.restores(&m) })
+		return dbdump.Detect(swarm.Service{Task: swarm.TaskSpec{Mounts: mounts}}) != ""
+	}
+	limited, cancel := context.WithTimeout(ctx, loginTimeout)
+	defer cancel()
+	owner := lastLine{limit: 100}
+	findOwner.Task = replica.ID
+	return t.Nodes.Command(limited, findOwner, nil, &owner) == nil && owner.String() != ""
 }
 
 // dumpWarning returns what a built-in dump leaves out. The dump is better than none, so a check

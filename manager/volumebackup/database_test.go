@@ -72,3 +72,17 @@ func TestOtherFilesDoNotReplaceADatabase(t *testing.T) {
 		c.wantUnchanged("so shop/db would start empty")
 	})
 }
+
+func TestOtherFilesDoNotReplaceADatabaseThatIsNotRunning(t *testing.T) {
+	inRestorable(t, archives(), func(c restorable) {
+		c.deployDatabase("old")
+		c.seed("2", asArchive, func(b *swarm.Backup) { b.Volume, b.Service = "shop/uploads", "shop/web" })
+		c.stepDown()
+		c.Nodes = withoutDatabase{c.nodes}
+		c.lead()
+		c.stopTasks()
+		c.beginRestore(control.RestoreRequest{From: "shop/uploads"})
+		c.advance(time.Minute)
+		c.wantPhase(swarm.RestoreFailed, "so shop/db would start empty")
+	})
+}

@@ -123,6 +123,9 @@ func findBackupCopy(view *store.View, list copies.List, volume swarm.VolumeID, i
 	case b.Node == "":
 		return none, fmt.Errorf("backup %s is on backup target %s, which was removed", id, b.Offsite.Target)
 	}
+	if _, member := view.Node(c.Node); !member {
+		return none, fmt.Errorf("backup %s was on a node that has been removed; see `gitswarm backup ls` for others", id)
+	}
 	return none, fmt.Errorf("backup %s is on node %s, which is unreachable", id, hostname(view, c.Node))
 }
 
