@@ -6,6 +6,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/copies"
@@ -79,13 +80,20 @@ func (t *term) restoreEnv(job *restoreJob) []string {
 	return []string{dbdump.VolumeEnv(paths)}
 }
 
-// testLogin notes whether the service's variables name a login that its running database accepts. They may
-// not, because an image applies them only to an empty volume.
+// testLogin notes whether the service's variables name a login that its database accepts. They may not,
+// because an image applies them only to an empty volume. Without a database to ask, only a password that
+// was changed since the data was in use is taken to be current.
 func (t *term) testLogin(ctx context.Context, job *restoreJob) error {
-	if replica, _ := newestReplica(t.Store.View(), job.Restore); replica.Status.State == swarm.TaskHealthy && job.database() != swarm.Redis {
+	view := t.Store.View()
+	switch replica, _ := newestReplica(view, job.Restore); {
+	case job.database() == swarm.Redis:
+	case replica.Status.State == swarm.TaskHealthy:
 		limited, cancel := context.WithTimeout(ctx, loginTimeout)
 		defer cancel()
 		job.loginWorks = t.Nodes.Command(limited, swarm.ExecRequest{Task: replica.ID, Args: dbdump.LogIn(job.database())}, nil, io.Discard) == nil
+	default:
+		then, known := t.specOfData(ctx, view, *job)
+		job.loginWorks = known && job.service.Quorum == "" && passwordsDiffer(then, job.service.Task)
 	}
 	return nil
 }
@@ -93,26 +101,48 @@ func (t *term) testLogin(ctx context.Context, job *restoreJob) error {
 // loginMayDiffer reports whether the data that an undo would rename into place may refuse the service's login,
 // because its variables or secrets have changed since. Such data has to be staged, so that keepLogin sees it.
 func (t *term) loginMayDiffer(ctx context.Context, view *store.View, job restoreJob) bool {
-	replica, _ := newestReplica(view, job.Restore)
 	hasAccounts := job.database() != "" && job.database() != swarm.Redis
-	canAdopt := replica.Status.State == swarm.TaskHealthy && job.service.Quorum == "" && t.Store.Speaks(swarm.ChangeLevel)
+	canAdopt := job.service.Quorum == "" && t.Store.Speaks(swarm.ChangeLevel)
 	if !hasAccounts || !canAdopt || job.from.Defect == copies.Empty {
 		return false
 	}
+	then, known := t.specOfData(ctx, view, job)
+	if replica, _ := newestReplica(view, job.Restore); replica.Status.State != swarm.TaskHealthy {
+		return known && passwordsDiffer(then, job.service.Task)
+	}
+	if !known {
+		record, _ := view.Stack(job.Service.Stack())
+		return len(record.History) > 0
+	}
+	return !maps.Equal(then.Env, job.service.Task.Env) || passwordsDiffer(then, job.service.Task)
+}
+
+// specOfData returns the spec that the job's service had when the data was in use, or false if the
+// stack's history does not tell.
+func (t *term) specOfData(ctx context.Context, view *store.View, job restoreJob) (swarm.TaskSpec, bool) {
 	record, _ := view.Stack(job.Service.Stack())
 	at := slices.IndexFunc(record.History, func(e swarm.Ended) bool {
 		return e.Phase == swarm.PhaseHealthy && !e.Over.After(job.from.Taken)
 	})
-	if at < 0 { // the data is older than the history
-		return len(record.History) > 0
+	if at < 0 {
+		return swarm.TaskSpec{}, false
 	}
 	stack, err := t.contents(ctx, record.History[at].To.Content)
 	if err != nil {
-		return true
+		return swarm.TaskSpec{}, false
 	}
-	then, _ := stack.Service(job.service.Name)
-	sameContent := func(a, b swarm.File) bool { return a.Content == b.Content }
-	return !maps.Equal(then.Task.Env, job.service.Task.Env) || !slices.EqualFunc(then.Task.Files, job.service.Task.Files, sameContent)
+	then, found := stack.Service(job.service.Name)
+	return then.Task, found
+}
+
+// passwordsDiffer reports whether two specs differ in a password variable, or in a file that may hold a password.
+func passwordsDiffer(then, now swarm.TaskSpec) bool {
+	for name, value := range now.Env {
+		if strings.Contains(name, "PASSWORD") && then.Env[name] != value {
+			return true
+		}
+	}
+	return !slices.EqualFunc(then.Files, now.Files, func(a, b swarm.File) bool { return a.Content == b.Content })
 }
 
 // keepLogin adopts a stack's own files if they refuse a login that worked, as after a change of password.

@@ -86,3 +86,19 @@ func TestOtherFilesDoNotReplaceADatabaseThatIsNotRunning(t *testing.T) {
 		c.wantPhase(swarm.RestoreFailed, "so shop/db would start empty")
 	})
 }
+
+func TestUndoForADatabaseThatIsNotRunningKeepsAChangedPassword(t *testing.T) {
+	for password, staged := range map[string]bool{"old": false, "new": true} {
+		inRestorable(t, archives(), func(c restorable) {
+			c.deployDatabase("old")
+			c.setAside("n1", swarm.AsideCopy{ID: "aside", Reason: swarm.AsideReplaced, Stamp: deletedStamp, Since: c.Store.Now()})
+			c.advance(time.Minute)
+			c.deployDatabase(password)
+			c.stopTasks()
+
+			r, err := c.undo("")
+			c.want("error", err, nil)
+			c.want("an undo is staged", r.Staging.Undo == "", staged)
+		})
+	}
+}
