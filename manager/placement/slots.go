@@ -139,16 +139,18 @@ func isSoleSurvivor(stackView reconciler.View, task swarm.Task, kept []swarm.Kep
 }
 
 // withAdoptedSlots returns the copies with the slots that their users imply. A live task has the copy on
-// its node. A slot without any copy has the one that its newest task used.
+// its node. A slot without any copy has the one that its newest task used. A recorded slot stays where it
+// is: a task on a lost node remains live after a restore has given its slot to another copy.
 func withAdoptedSlots(stackView reconciler.View, kept, dropped []swarm.KeptVolume, users []swarm.Task) []swarm.KeptVolume {
 	kept = slices.Clone(kept)
 	if len(users) == 1 && isSoleSurvivor(stackView, users[0], kept) {
 		return kept
 	}
+	recorded := volumeslots.Recorded(kept)
 	for _, task := range users {
 		has := func(v swarm.KeptVolume) bool { return v.Slots.Has(task.Slot) }
 		at := successor(kept, dropped, task.Node)
-		if at < 0 || has(kept[at]) {
+		if at < 0 || has(kept[at]) || recorded.Has(task.Slot) {
 			continue
 		}
 		_, mounts := ServiceOf(stackView, task) // a task of a superseded rollout may use another volume
