@@ -186,13 +186,21 @@ func fateOf(view *store.View, node swarm.NodeID, found swarm.StandbyInfo, wanted
 	if at < 0 {
 		return fateRetire
 	}
-	switch v := kept[at]; {
-	case v.Fault != "" || isLost(view, v.Node) || wanted && !v.Standby.Usable():
+	v := kept[at]
+	switch lost := v.Fault != "" || isLost(view, v.Node); {
+	case lost && hasNewerStandby(view, v, found):
+		return fateRetire // unlike a copy that merely stays, it is listed and can be restored
+	case lost || wanted && !v.Standby.Usable():
 		return fateUndecided
 	case !isCopyOf(found, node, v):
 		return fateRetire
 	}
 	return fateRemove
+}
+
+// hasNewerStandby reports whether a volume can be recovered from a standby copy that has all the data of another.
+func hasNewerStandby(view *store.View, v swarm.KeptVolume, found swarm.StandbyInfo) bool {
+	return v.Standby.Usable() && !isLost(view, v.Standby.Node) && !found.Taken.After(v.Standby.Taken)
 }
 
 // fateOfLineage decides about a copy of anonymous volumes, which only a move makes.
