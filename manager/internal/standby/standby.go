@@ -154,7 +154,7 @@ func (c *Controller) step(ctx context.Context, r controller.Request) (next time.
 	view, now := c.Store.View(), c.Store.Now()
 	err = c.index.update(ctx, view, r.Changes, c.Content) // the other groups go on
 	groups := c.findGroups(view, r.Changes.Everything)
-	c.sweeper.observe(view, groups)
+	c.sweeper.observe(view, groups, len(c.index.unread) > 0)
 	for key, state := range c.groups {
 		if _, exists := groups[key]; !exists {
 			state.change(actionNone)

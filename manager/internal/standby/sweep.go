@@ -17,7 +17,6 @@ import (
 
 const (
 	sweepInterval     = 2 * time.Second
-	firstFullSweep    = time.Minute // finds what an earlier leader left behind
 	fullSweepInterval = time.Hour
 	maxSweepBackoff   = time.Minute
 	removeTimeout     = 10 * time.Minute
@@ -28,6 +27,7 @@ type sweeper struct {
 	mu     sync.Mutex
 	needed map[location]bool       // as of the last step
 	wanted map[swarm.VolumeID]bool // volumes that have a standby policy
+	unread bool                    // some stack could not be read, so any volume may have one
 	dirty  map[swarm.NodeID]bool
 }
 
@@ -36,8 +36,9 @@ type location struct {
 	node   swarm.NodeID
 }
 
-// observe marks the nodes whose copies have stopped being needed since the last call.
-func (s *sweeper) observe(view *store.View, groups map[string]Group) {
+// observe marks the nodes whose copies have stopped being needed since the last call. The first call
+// marks all, to find what an earlier leader left behind, or what the records of a restored cluster lack.
+func (s *sweeper) observe(view *store.View, groups map[string]Group, unread bool) {
 	needed, wanted := make(map[location]bool), make(map[swarm.VolumeID]bool)
 	for _, g := range groups {
 		for _, v := range g.Volumes {
@@ -54,13 +55,16 @@ func (s *sweeper) observe(view *store.View, groups map[string]Group) {
 	defer s.mu.Unlock()
 	if s.dirty == nil {
 		s.dirty = make(map[swarm.NodeID]bool)
+		for _, node := range view.Nodes() {
+			s.dirty[node.ID] = true
+		}
 	}
 	for at := range s.needed {
 		if !needed[at] && at.node != "" {
 			s.dirty[at.node] = true
 		}
 	}
-	s.needed, s.wanted = needed, wanted
+	s.needed, s.wanted, s.unread = needed, wanted, unread
 }
 
 // take returns the dirty nodes that are ready. The others stay dirty until they return.
@@ -93,15 +97,12 @@ func (s *sweeper) markDirty(node swarm.NodeID) {
 func (s *sweeper) isWanted(id swarm.VolumeID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.wanted[id]
+	return s.wanted[id] || s.unread
 }
 
 // sweepController removes copies that are no longer needed. It retries a node with backoff.
 func (c *Controller) sweepController() controller.Controller {
-	full := time.Now().Add(firstFullSweep)
-	if wasRestored(c.Store.View()) { // a lost volume may need a copy that the records lack
-		full = time.Now()
-	}
+	full := time.Now().Add(fullSweepInterval)
 	var retries controller.Retries[swarm.NodeID]
 	return controller.PollLater("standby-cleanup", sweepInterval, func(ctx context.Context) error {
 		all := time.Now().After(full)
@@ -169,7 +170,8 @@ func fateOf(view *store.View, node swarm.NodeID, found swarm.StandbyInfo, wanted
 	}
 	kept, _ := placement.VolumesNamed(view, found.Volume)
 	for _, v := range kept {
-		if from, _ := view.Node(v.Node); from.AwaitsVolumeReport() && !isLost(view, v.Node) {
+		from, _ := view.Node(v.Node)
+		if silent := from.AwaitsVolumeReport() || from.State == swarm.NodeUnknown; silent && !isLost(view, v.Node) {
 			return fateUndecided // the volume may turn out to be lost
 		}
 	}
