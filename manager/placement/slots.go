@@ -94,19 +94,43 @@ func idleCopyNodes(stackView reconciler.View, task swarm.Task, kept []swarm.Kept
 // another replica's data, and waits if no other node is left.
 func avoidIdleCopies(w *scheduler.Wanted, view *store.View, service swarm.Service, id swarm.VolumeID, kept []swarm.KeptVolume, idle []swarm.NodeID) {
 	w.Failing = append(w.Failing, idle...)
-	if len(idle) == 0 || service.MaxPerNode != 1 || volumeslots.Directories(id, w.Service.Stack(), []swarm.Service{service}, "1") != nil {
+	if len(idle) == 0 || !needsOwnNode(w, service, id) {
 		return
 	}
 	for _, node := range idle {
 		w.Constraints = append(slices.Clone(w.Constraints), "node.id!="+string(node))
 	}
-	isFree := func(node swarm.Node) bool {
-		return TakesTasks(node) && service.Fits(&node) && !slices.ContainsFunc(kept, func(v swarm.KeptVolume) bool { return v.Node == node.ID })
-	}
-	if host, known := view.Node(idle[0]); known && !slices.ContainsFunc(view.Nodes(), isFree) {
+	if host, known := view.Node(idle[0]); known && !hasFreeNode(view, service, kept) {
 		w.Blocked = cmp.Or(w.Blocked, fmt.Sprintf("%[1]s has the data of a replica that was scaled away. Add a node, or delete that data with `gitswarm volume rm %[2]s --node %[1]s`",
 			host.Description.Hostname, view.VolumeName(id).Shown()))
 	}
+}
+
+// awaitNodeOfMember holds a quorum member without data if its only possible node is that of a member which is
+// scaled away. That one cannot stop while this one is missing, and its data would stay on the node anyway.
+func awaitNodeOfMember(w *scheduler.Wanted, view *store.View, stackView reconciler.View, service swarm.Service, id swarm.VolumeID, kept []swarm.KeptVolume) {
+	replicas, _ := stackView.Record.ReplicasOf(&service)
+	at := slices.IndexFunc(kept, func(v swarm.KeptVolume) bool { return v.Slots != "" && v.Slots.First() > max(replicas, w.Slot) })
+	if at < 0 || service.Quorum == "" || !needsOwnNode(w, service, id) || hasFreeNode(view, service, kept) {
+		return
+	}
+	if host, known := view.Node(kept[at].Node); known {
+		w.Blocked = cmp.Or(w.Blocked, fmt.Sprintf("%[1]s has replica %[2]s, which cannot leave its quorum group while this one is missing. "+
+			"Add a node, or stop the stack and delete the data of replica %[2]s with `gitswarm volume rm %[3]s --node %[1]s`",
+			host.Description.Hostname, kept[at].Slots, view.VolumeName(id).Shown()))
+	}
+}
+
+// needsOwnNode reports whether a replica can share neither a node nor a copy of the volume with another.
+func needsOwnNode(w *scheduler.Wanted, service swarm.Service, id swarm.VolumeID) bool {
+	return service.MaxPerNode == 1 && volumeslots.Directories(id, w.Service.Stack(), []swarm.Service{service}, "1") == nil
+}
+
+// hasFreeNode reports whether a service could run on a node that has none of the copies.
+func hasFreeNode(view *store.View, service swarm.Service, kept []swarm.KeptVolume) bool {
+	return slices.ContainsFunc(view.Nodes(), func(node swarm.Node) bool {
+		return TakesTasks(node) && service.Fits(&node) && !slices.ContainsFunc(kept, func(v swarm.KeptVolume) bool { return v.Node == node.ID })
+	})
 }
 
 // AdoptSlots returns the records that give a stack's volumes the slots that only its tasks imply so far.

@@ -56,6 +56,7 @@ func wantedBy(view *store.View, stackView reconciler.View, service swarm.Service
 		} else {
 			w.NewVolumes = append(w.NewVolumes, id)
 			avoidIdleCopies(&w, view, service, id, kept, idleCopyNodes(stackView, task, kept))
+			awaitNodeOfMember(&w, view, stackView, service, id, kept)
 		}
 	}
 	blockInRehearsal(&w, view, service, task)

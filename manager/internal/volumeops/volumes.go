@@ -147,6 +147,9 @@ func (c *Controller) checkUnused(ctx context.Context, view *store.View, volume s
 	if len(references) == 0 || selected && references[0].Kind != ownership.Container && c.leftByScaleDown(view, volume) {
 		return nil
 	}
+	if user := references[0]; selected && user.Kind == ownership.Container && isOfLaterReplica(view, volume) {
+		return fmt.Errorf("in use by %s; scale that replica away, or run `gitswarm stop %s --wait` first", user.Task, user.Stack)
+	}
 	return references[0].Err()
 }
 
@@ -155,9 +158,9 @@ func checkNotHeld(view *store.View, volume swarm.KeptVolume) error {
 	return view.HoldOn(volume).Err(view.VolumeName(volume.ID).Shown(), func(id swarm.NodeID) string { return state.Hostname(view, id) })
 }
 
-// leftByScaleDown reports whether a volume belongs to a replica that no longer exists. The copy of
-// the first replica never does. Without recorded slots, that is the oldest.
-func (c *Controller) leftByScaleDown(view *store.View, volume swarm.KeptVolume) bool {
+// isOfLaterReplica reports whether a volume is a current copy other than the first replica's. Without
+// recorded slots, the first replica has the oldest.
+func isOfLaterReplica(view *store.View, volume swarm.KeptVolume) bool {
 	kept, _ := placement.VolumesNamed(view, volume.ID)
 	precedes := func(v swarm.KeptVolume) bool {
 		if volume.Slots == "" {
@@ -165,10 +168,16 @@ func (c *Controller) leftByScaleDown(view *store.View, volume swarm.KeptVolume) 
 		}
 		return v.Node != volume.Node && !volume.Slots.Has(1)
 	}
+	return volume.Current() && slices.ContainsFunc(kept, precedes)
+}
+
+// leftByScaleDown reports whether a volume belongs to a replica that no longer exists. The copy of
+// the first replica never does.
+func (c *Controller) leftByScaleDown(view *store.View, volume swarm.KeptVolume) bool {
 	wants := func(task swarm.Task) bool {
 		return task.Run == nil && task.Desired <= swarm.DesiredRun && slices.Contains(c.state.MountedBy(view, task), volume.ID)
 	}
-	return volume.Current() && slices.ContainsFunc(kept, precedes) && !slices.ContainsFunc(view.TasksOn(volume.Node), wants)
+	return isOfLaterReplica(view, volume) && !slices.ContainsFunc(view.TasksOn(volume.Node), wants)
 }
 
 // idleVolumeOn is volumeOn for a volume that no operation may hold.
