@@ -64,6 +64,10 @@ func (w *world) listDifference(files string) string {
 	if w.get("/v1/volumes/copies?volume="+url.QueryEscape(volume), &listed) != nil || w.data.onDisk(volume) != withoutSlot(files) {
 		return "" // there is no cluster, an older one, or no such volume
 	}
+	// A split gives a replica of another service its own live copy of a single database's files.
+	split := slices.DeleteFunc(slices.Clone(listed), func(entry status.VolumeCopy) bool {
+		return slotOf(files) != 0 || entry.Kind != "live" || !entry.Reachable || entry.Hostname == w.data.histories[files].node
+	})
 	listed = slices.DeleteFunc(listed, func(entry status.VolumeCopy) bool {
 		ofAny := slotOf(files) == 0 && entry.Replicas == ""
 		return !entry.Reachable || !ofAny && !swarm.SlotSet(entry.Replicas).Has(replicaOf(files))
@@ -71,7 +75,7 @@ func (w *world) listDifference(files string) string {
 	known := w.reachable(w.data.copies[files])
 	for _, c := range known.withRows() {
 		mayBeLeftover := slotOf(files) != 0 && c.kind != backup // a replica's directory in the copy of others
-		if !mayBeLeftover && !slices.ContainsFunc(listed, c.isListedAs) {
+		if !mayBeLeftover && !slices.ContainsFunc(slices.Concat(listed, split), c.isListedAs) {
 			return fmt.Sprint("the list lacks the ", c)
 		}
 	}
