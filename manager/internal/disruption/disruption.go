@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/quorum"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
@@ -28,6 +29,7 @@ type BlockedError struct {
 
 	Unplaced string // why Blocker has no node, if the scheduler has found none
 	Drained  string // hostname of the drained node that keeps Blocker's data; only the user can end that
+	Down     string // hostname of the node that Blocker ran on, if that is down
 }
 
 func (e *BlockedError) Error() string {
@@ -38,6 +40,9 @@ func (e *BlockedError) Error() string {
 	if e.Unplaced != "" {
 		text += ": " + e.Unplaced
 	}
+	if e.Unplaced != "" && e.Down != "" && !strings.Contains(e.Unplaced, e.Down) {
+		text += "; start " + e.Down + ", where it ran, or add a node"
+	}
 	return fmt.Sprintf("%s; see `gitswarm ps %s`", text, e.Blocker.Service)
 }
 
@@ -47,6 +52,9 @@ func Blocked(view *store.View, stack quorum.Stack, group string, member, blocker
 	for _, task := range stack.Tasks {
 		if task.Run == nil && task.Replica() == blocker && task.Node == "" && task.Status.State.Live() && task.Desired <= swarm.DesiredRun {
 			e.Unplaced, e.Drained = task.Status.Message, drainedHome(view, stack, blocker)
+		}
+		if node, _ := view.Node(task.Node); task.Run == nil && task.Replica() == blocker && node.State == swarm.NodeDown {
+			e.Down = cmp.Or(node.Description.Hostname, string(node.ID))
 		}
 	}
 	return e
