@@ -37,6 +37,10 @@ func holdProblem(r swarm.StackRecord) Problem {
 	if r.Problem.Hold.Blocked {
 		problem.Code = codeCommitBlocked
 	}
+	// A hold is not checked while its stack is stopped, so the recorded obstacle may be gone.
+	if r.IsStopped() && r.Head.Content != "" && r.Problem.Hold.Opens.IsZero() && r.Problem.Hold.After == "" {
+		problem.Text, problem.Command = what+" is held until the stack starts", "gitswarm start "+string(r.Name)
+	}
 	return problem
 }
 
