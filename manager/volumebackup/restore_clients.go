@@ -139,7 +139,7 @@ type clientState struct {
 	err       error // nil once it works
 	failed    bool  // it has been tried often enough
 	migration bool  // err concerns a pre_start step or a one-shot service
-	active    bool  // a task of it is on a reachable node
+	active    bool  // a task of it is still starting on a reachable node
 }
 
 // awaitClients waits until the clients of a restore work, and otherwise returns the state of the one to blame.
@@ -210,10 +210,11 @@ func (t *term) judgeClient(view *store.View, service swarm.Service, tasks []swar
 		case task.Created.Before(mark.At): // a service that has finished is not started again
 			works[key] = !oneShot && service.Completed([]swarm.Task{task})
 		case now.Live():
-			state.active = state.active || nodeReady(view, task.Node)
+			steady := now == swarm.TaskHealthy && nodeReady(view, task.Node) && t.Store.Now().Sub(task.Status.Healthy) >= verifyTime
+			done := steady && key.step == "" && isReplica(task) && !oneShot // it is no reason to wait for replicas without a node
+			state.active = state.active || nodeReady(view, task.Node) && !done
 			state.migration = state.migration || key.step != ""
 			if key.step == "" && isReplica(task) {
-				steady := now == swarm.TaskHealthy && nodeReady(view, task.Node) && t.Store.Now().Sub(task.Status.Healthy) >= verifyTime
 				works[key] = steady && !oneShot
 			}
 			if task.Node == "" && task.Status.Message != "" {
