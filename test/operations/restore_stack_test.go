@@ -85,6 +85,8 @@ func (w *world) fromOtherStack(c *command, files string) (copyList, string) {
 		return nil, "no database has run on " + source
 	case strings.Contains(c.stderr, "copying its current data") && !strings.Contains(c.stderr, "using its older backups"):
 		return w.unchanged(source), "the command said that it copies the current data of " + source
+	case w.coversStack(c) && w.isLost(source):
+		return w.newestUsable(source), "the data of " + source + " is lost, and its newest usable copy is the default"
 	}
 	return w.newestBackup(source), "the newest backup of " + source + " is the default"
 }
