@@ -177,7 +177,7 @@ func restoreStack(ctx context.Context, a *cli.App, client *cli.Client, request s
 	}
 	return a.Show(plan, func(bool) {
 		fmt.Fprintf(a.Stdout, "stack %s is restored%s\n", plan.Stack, cli.Pick(plan.Stopped, "; it is stopped → gitswarm start "+plan.Stack, " and healthy"))
-		fmt.Fprintln(a.Stderr, stackUndoAdvice(plan))
+		fmt.Fprintln(a.Stderr, undoCondition(ctx, a, plan)+stackUndoAdvice(plan))
 	})
 }
 
@@ -272,6 +272,19 @@ func stackOutcome(plan control.StackRestore, restores []status.Restore) error {
 		return fmt.Errorf("restore stack %s: %s\n%s", plan.Stack, restores[at].Problem, stackUndoAdvice(plan))
 	}
 	return nil
+}
+
+// undoCondition names a node that is down with data that a restore has replaced, or returns "".
+func undoCondition(ctx context.Context, a *cli.App, plan control.StackRestore) string {
+	for _, v := range plan.Volumes {
+		list, _ := copiesOf(ctx, a, v.Volume) // without it, the undo itself names the node
+		for _, c := range list {
+			if c.ID == copies.Pending && !c.Reachable && c.Hostname != "" {
+				return "the previous data of " + v.Volume + " is on a node that is down, and is available once " + c.Hostname + " is back\n"
+			}
+		}
+	}
+	return ""
 }
 
 func stackUndoAdvice(plan control.StackRestore) string {
