@@ -50,6 +50,17 @@ func (c *command) namedService() string {
 	return c.operand(0)
 }
 
+// awaitedServices returns the services that `scale` or `restart` names, to which its --wait is limited.
+func (c *command) awaitedServices() (services []string) {
+	limited := c.is("scale") || c.is("restart") && !c.has("--pull") && !c.has("--no-cache")
+	for _, operand := range c.operands {
+		if name, _, _ := strings.Cut(operand, "="); limited && strings.Contains(name, "/") {
+			services = append(services, name)
+		}
+	}
+	return services
+}
+
 func (c *command) operand(i int) string {
 	if i < len(c.operands) {
 		return c.operands[i]
@@ -120,7 +131,7 @@ func (w *world) run(in invocation) *command {
 		return c
 	}
 	if c.has("--wait") && c.exit == 0 && !c.is("stop") {
-		w.checkAwaited(c.stack())
+		w.checkAwaited(c.stack(), c.awaitedServices()...)
 	}
 	w.last = c
 	w.noteConfirmation(c)

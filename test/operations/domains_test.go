@@ -182,13 +182,14 @@ func (w *world) checkErrors() {
 }
 
 // checkAwaited verifies, at the moment at which --wait has exited with 0, that no domain of a stack returns 500.
-func (w *world) checkAwaited(stack string) {
+// If services are given, the command has only waited for those.
+func (w *world) checkAwaited(stack string, services ...string) {
 	if !slices.ContainsFunc(w.cluster.containers(), container.returns500) {
 		return
 	}
 	w.applies("errors")
 	for domain, service := range w.failingDomains() {
-		if stackOf(service) == stack {
+		if stackOf(service) == stack && (len(services) == 0 || slices.Contains(services, service)) {
 			w.fail("errors", "--wait exited with 0, but %s returns 500 from %s", domain, service)
 		}
 	}

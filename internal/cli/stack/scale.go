@@ -25,7 +25,7 @@ func scaleCommand(a *cli.App) *cobra.Command {
 		Use:   "scale STACK/SERVICE=REPLICAS…",
 		Short: "Scale services until a commit changes them",
 		Long: "Set the number of replicas of one or more services. This number overrides the Compose file until a\n" +
-			"commit changes the service.\n\n" +
+			"commit changes the service. --wait waits for these services, whatever the state of the others.\n\n" +
 			"gitswarm does not replicate volumes. If you scale up a service that is the single writer of a volume,\n" +
 			"the command therefore warns that the new replicas start with an empty volume. If you scale down,\n" +
 			"it warns of data in anonymous volumes that is deleted. On a terminal, it also prompts for confirmation.",
