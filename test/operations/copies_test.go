@@ -3,6 +3,7 @@ package operations
 import (
 	"archive/tar"
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -284,9 +285,19 @@ func (w *world) readDisk(node string) (found []storedCopy) {
 	}
 	for _, dir := range parentsOf(root, ".standby/*/state.json") {
 		volume, _ := url.PathUnescape(path.Base(dir))
-		add(standby, volume, "", dir+"/volume")
+		if !isPrecopy(root, dir) {
+			add(standby, volume, "", dir+"/volume")
+		}
 	}
 	return found
+}
+
+// isPrecopy reports whether a move has copied files while their database wrote to them. Such files are from
+// no single instant, so they are not a copy that a database could recover from.
+func isPrecopy(root fs.FS, dir string) bool {
+	var state swarm.StandbyInfo
+	content, _ := fs.ReadFile(root, dir+"/state.json")
+	return json.Unmarshal(content, &state) == nil && state.Taken.IsZero()
 }
 
 func parentsOf(root fs.FS, pattern string) []string {
