@@ -78,32 +78,40 @@ func oldest(copies []swarm.KeptVolume) []swarm.KeptVolume {
 	return slices.DeleteFunc(copies, func(v swarm.KeptVolume) bool { return byAge(v, first) > 0 })
 }
 
-// idleCopyNodes returns the nodes on which a new replica would start on the data of a replica that was
-// scaled away. Lower slots do not count, because they are filled first.
-func idleCopyNodes(stackView reconciler.View, task swarm.Task, kept []swarm.KeptVolume) (nodes []swarm.NodeID) {
-	for _, v := range kept {
+// idleCopies returns the copies on whose nodes a new replica would start on the data of a replica that does
+// not run. Lower slots do not count, because they are filled first.
+func idleCopies(stackView reconciler.View, task swarm.Task, kept []swarm.KeptVolume) []swarm.KeptVolume {
+	return slices.DeleteFunc(slices.Clone(kept), func(v swarm.KeptVolume) bool {
 		inUse := func(t swarm.Task) bool { return t.Service == task.Service && t.Node == v.Node && t.Status.State.Live() }
-		if slots := v.Slots.List(); len(slots) > 0 && slots[0] > task.Slot && !slices.ContainsFunc(stackView.Tasks, inUse) {
-			nodes = append(nodes, v.Node)
-		}
-	}
-	return nodes
+		return v.Slots == "" || v.Slots.First() <= task.Slot || slices.ContainsFunc(stackView.Tasks, inUse)
+	})
 }
 
-// avoidIdleCopies makes a new replica try the idle nodes last. One that needs a node of its own never starts on
-// another replica's data, and waits if no other node is left.
-func avoidIdleCopies(w *scheduler.Wanted, view *store.View, service swarm.Service, id swarm.VolumeID, kept []swarm.KeptVolume, idle []swarm.NodeID) {
-	w.Failing = append(w.Failing, idle...)
+// avoidIdleCopies makes a new replica try the nodes of idle copies last. One that needs a node of its own never
+// starts on another replica's data, and waits if no other node is left.
+func avoidIdleCopies(w *scheduler.Wanted, view *store.View, stackView reconciler.View, service swarm.Service, id swarm.VolumeID, kept, idle []swarm.KeptVolume) {
+	for _, v := range idle {
+		w.Failing = append(w.Failing, v.Node)
+	}
 	if len(idle) == 0 || !needsOwnNode(w, service, id) {
 		return
 	}
-	for _, node := range idle {
-		w.Constraints = append(slices.Clone(w.Constraints), "node.id!="+string(node))
+	for _, v := range idle {
+		w.Constraints = append(slices.Clone(w.Constraints), "node.id!="+string(v.Node))
 	}
-	if host, known := view.Node(idle[0]); known && !hasFreeNode(view, service, kept) {
-		w.Blocked = cmp.Or(w.Blocked, fmt.Sprintf("%[1]s has the data of a replica that was scaled away. Add a node, or delete that data with `gitswarm volume rm %[2]s --node %[1]s`",
-			host.Description.Hostname, view.VolumeName(id).Shown()))
+	if hasFreeNode(view, service, kept) {
+		return
 	}
+	reason := "every node that could run it has the data of another replica. Add or activate a node"
+	wanted := volumeslots.Wanted(stackView.Record, service, stackView.Tasks)
+	for _, v := range idle { // a replica that only waits for its node needs its data
+		if host, known := view.Node(v.Node); known && !v.Slots.Overlaps(wanted) {
+			reason = fmt.Sprintf("%[1]s has the data of a replica that was scaled away. Add a node, or delete that data with `gitswarm volume rm %[2]s --node %[1]s`",
+				host.Description.Hostname, view.VolumeName(id).Shown())
+			break
+		}
+	}
+	w.Blocked = cmp.Or(w.Blocked, reason)
 }
 
 // awaitNodeOfMember holds a quorum member without data if its only possible node is that of a member which is

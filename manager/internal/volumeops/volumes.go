@@ -177,7 +177,11 @@ func (c *Controller) leftByScaleDown(view *store.View, volume swarm.KeptVolume) 
 	wants := func(task swarm.Task) bool {
 		return task.Run == nil && task.Desired <= swarm.DesiredRun && slices.Contains(c.state.MountedBy(view, task), volume.ID)
 	}
-	return isOfLaterReplica(view, volume) && !slices.ContainsFunc(view.TasksOn(volume.Node), wants)
+	waits := func(task swarm.Task) bool {
+		return task.Node == "" && task.Status.State.Live() && volume.Slots.Has(task.Slot) && wants(task)
+	}
+	return isOfLaterReplica(view, volume) && !slices.ContainsFunc(view.TasksOn(volume.Node), wants) &&
+		!slices.ContainsFunc(view.Tasks(view.VolumeOwner(volume.ID)), waits)
 }
 
 // idleVolumeOn is volumeOn for a volume that no operation may hold.
