@@ -215,8 +215,9 @@ func (t *term) restoreTarget(ctx context.Context, view *store.View, volume swarm
 	at := slices.IndexFunc(users, func(s swarm.Service) bool {
 		return len(users) == 1 || s.Name == backup.Service.Name()
 	})
-	if at < 0 && backup.Files { // files need no particular service
-		at = 0
+	if at < 0 && backup.Files && len(users) > 0 { // unlike a dump, files need no particular service
+		main := mainUser(name, users, volume)
+		at = slices.IndexFunc(users, func(s swarm.Service) bool { return s.Name == main.Name })
 	}
 	switch {
 	case err != nil:

@@ -97,14 +97,7 @@ func (t *term) requestedTarget(ctx context.Context, view *store.View, volume swa
 	if err != nil || len(users) == 0 {
 		return s, cmp.Or(err, errors.New("no service mounts it as a node-local volume; see `gitswarm volume ls` and `gitswarm status`"))
 	}
-	writes := func(s swarm.Service) bool {
-		return slices.ContainsFunc(s.Task.Mounts, func(m swarm.Mount) bool { return m.WrittenData(stack) == string(volume) })
-	}
-	ends := func(s swarm.Service) bool { return s.Mode.Job() || s.Schedule.Line != "" }
-	service := slices.MinFunc(users, func(a, b swarm.Service) int {
-		return cmp.Or(compareBool(dumpType(stack, a, volume) == "", dumpType(stack, b, volume) == ""),
-			compareBool(ends(a), ends(b)), compareBool(!writes(a), !writes(b)))
-	})
+	service := mainUser(stack, users, volume)
 	s = target{volume: volume, service: swarm.NewServiceID(stack, service.Name), mounted: true, spec: service}
 	policy := swarm.BackupPolicy{Volume: mountOf(stack, service, volume).Source}
 	if slices.ContainsFunc(view.Tasks(stack), s.covers) {
@@ -112,6 +105,19 @@ func (t *term) requestedTarget(ctx context.Context, view *store.View, volume swa
 	}
 	s.policy, s.spec.Backup = dbdump.Resolve(policy), &policy
 	return s, nil
+}
+
+// mainUser returns the service whose data a volume holds, of those that mount it. That is a database server if
+// there is one, and otherwise preferably a long-running service that writes the volume and protects it.
+func mainUser(stack swarm.StackName, users []swarm.Service, volume swarm.VolumeID) swarm.Service {
+	writes := func(s swarm.Service) bool {
+		return slices.ContainsFunc(s.Task.Mounts, func(m swarm.Mount) bool { return m.WrittenData(stack) == string(volume) })
+	}
+	ends := func(s swarm.Service) bool { return s.Mode.Job() || s.Schedule.Line != "" }
+	return slices.MinFunc(users, func(a, b swarm.Service) int {
+		return cmp.Or(compareBool(dumpType(stack, a, volume) == "", dumpType(stack, b, volume) == ""),
+			compareBool(ends(a), ends(b)), compareBool(!writes(a), !writes(b)), compareBool(a.Standby == nil, b.Standby == nil))
+	})
 }
 
 func mountOf(stack swarm.StackName, service swarm.Service, volume swarm.VolumeID) swarm.Mount {
