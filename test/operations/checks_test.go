@@ -110,7 +110,7 @@ func (w *world) checkProgress() {
 	stuck := func(st api.Stack) bool {
 		begun := w.isLeaving(st) || st.Rollout != nil && st.Rollout.Phase == "progressing"
 		waits := w.awaitsCanary(st.Name) || w.awaitsBlockedStack(st.Name) || st.Removing && w.gaveToCanary(st.Name)
-		return begun && st.Stopped == nil && st.Suspended == "" && !waits
+		return begun && st.Stopped == nil && st.Suspended == "" && !waits && !w.awaitsLostData(st)
 	}
 	moves := func() bool { return !slices.ContainsFunc(w.status.Stacks, stuck) }
 	if moves() {
@@ -119,6 +119,10 @@ func (w *world) checkProgress() {
 		w.fail("progress", "the rollout or removal of %s does not end", w.status.Stacks[slices.IndexFunc(w.status.Stacks, stuck)].Name)
 	}
 }
+
+// awaitsLostData reports whether a rollout lacks a replica whose data was on a removed node. As with a node that is
+// down, it stops no other member of a quorum group, and ends at its deadline unless the data is recovered.
+func (w *world) awaitsLostData(st api.Stack) bool { return !st.Removing && w.lacksData(st.Name) }
 
 // isLeaving reports whether the removal of a stack is in progress. It has ended if status reports it as
 // failed, and refers to a receiver of its domains or ports that could not be deployed.
@@ -299,11 +303,11 @@ func (w *world) checkStillRunning() {
 	}
 }
 
-// canPlace reports whether all nodes accept containers, and all data is on them.
+// canPlace reports whether all nodes are up and accept containers.
 func (w *world) canPlace() bool {
 	var nodes []api.Node
 	w.get("/v1/nodes", &nodes)
-	return !w.lacksNode() && !slices.ContainsFunc(nodes, func(n api.Node) bool { return n.Availability != "active" && slices.Contains(w.nodes, n.Hostname) })
+	return len(w.down) == 0 && !slices.ContainsFunc(nodes, func(n api.Node) bool { return n.Availability != "active" && slices.Contains(w.nodes, n.Hostname) })
 }
 
 // eventually observes the cluster until a condition holds, for longer than any backoff.

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/removal"
 	"github.com/gitswarm/gitswarm/manager/api"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -106,9 +107,12 @@ func (w *world) awaitNode(node string, state swarm.NodeState) {
 	w.check(nil)
 }
 
-// lacksNode reports whether a node is down, or was removed with data that has not been recovered.
-func (w *world) lacksNode() bool {
-	return len(w.down) > 0 || slices.ContainsFunc(w.volumeList(), func(v api.Volume) bool {
-		return v.Node != "" && v.Hostname == "" && v.Dropped == nil && len(v.Services) > 0
+// lacksData reports whether a stack mounts a volume that was on a removed node, and has not been recovered.
+func (w *world) lacksData(stack string) bool {
+	return slices.ContainsFunc(w.volumeList(), func(v api.Volume) bool {
+		mounts := func(service string) bool {
+			return stackOf(service) == stack || !strings.Contains(service, "/") && stackOf(v.ID) == stack
+		}
+		return v.Hostname == removal.Hostname && v.Dropped == nil && slices.ContainsFunc(v.Services, mounts)
 	})
 }
