@@ -26,14 +26,15 @@ const (
 // service that is starting.
 //
 // If replicas have data of their own, Begin backs up one after the other. It returns when the backup of
-// the last one has begun, or, after a failure, when all have been tried.
+// the last one has begun, or, after a failure, when all have been tried. It skips replicas whose data was on a
+// removed node.
 func (m *Controller) Begin(ctx context.Context, volume swarm.VolumeID, by string) (backup swarm.Backup, err error) {
 	found := make(chan []target, 1)
 	if err = m.awaitDump(ctx, volume); err == nil {
 		err = m.runOnLeader(ctx, func(ctx context.Context, t *term) error {
 			view := t.Store.View()
 			s, err := t.requestedTarget(ctx, view, volume)
-			found <- s.parts(view)
+			found <- withoutRemoved(view, s.parts(view))
 			return err
 		})
 	}
@@ -44,6 +45,19 @@ func (m *Controller) Begin(ctx context.Context, volume swarm.VolumeID, by string
 		return swarm.Backup{}, fmt.Errorf("back up volume %s: %w", m.Store.View().VolumeName(volume).Shown(), err)
 	}
 	return backup, nil
+}
+
+// withoutRemoved leaves out the parts whose node has left the cluster, unless no other remains. Unlike a node
+// that is down, it has no data that a later attempt could save.
+func withoutRemoved(view *store.View, parts []target) []target {
+	left := slices.DeleteFunc(slices.Clone(parts), func(s target) bool {
+		_, member := view.Node(s.part.Node)
+		return !member
+	})
+	if len(left) == 0 {
+		return parts
+	}
+	return left
 }
 
 func (m *Controller) beginEach(ctx context.Context, parts []target, by string) (backup swarm.Backup, err error) {

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/removal"
 	"github.com/gitswarm/gitswarm/internal/util/bytesize"
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
@@ -191,7 +192,23 @@ func backUp(ctx context.Context, a *cli.App, volume string) error {
 	}
 	made := append(otherReplicas(ctx, client, backup, earlier), backup)
 	warnAbout(a, made)
+	warnAboutSkipped(ctx, a, backup)
 	return a.Show(backup, func(bool) { showMade(a, made) })
+}
+
+// warnAboutSkipped names the replicas that the request for a backup has left out, because their node was removed.
+func warnAboutSkipped(ctx context.Context, a *cli.App, last status.Backup) {
+	if last.Replicas == "" {
+		return
+	}
+	var volumes []status.Volume
+	_ = a.Get(ctx, "/v1/volumes", nil, &volumes) // status reports the same loss
+	for _, v := range volumes {
+		if v.ID == last.Volume && v.Hostname == removal.Hostname && len(v.Slots) > 0 {
+			fmt.Fprintf(a.Stderr, "warning: skipped %s, whose data was on a removed node; run `gitswarm status` for the ways to recover it\n",
+				volumeslots.Describe(swarm.NewSlotSet(v.Slots...)))
+		}
+	}
 }
 
 func warnAbout(a *cli.App, made []status.Backup) {

@@ -70,7 +70,7 @@ func (g *BackupGate) Hold(ctx context.Context, view *store.View, stack reconcile
 
 // completeRounds returns the backup attempts of a volume that count. A successful one counts only if the volume
 // could be restored from it afterwards. If its replicas are backed up one after the other, it counts only once
-// each replica has one from after the rollout began.
+// each replica has one from after the rollout began, except those whose data was on a removed node.
 func completeRounds(state copies.State, stack reconciler.View, volume swarm.VolumeID, owner swarm.StackName) []swarm.Backup {
 	made := copies.Of(volume, state).OfKind(copies.Backup).Where(func(c copies.Copy) bool { return c.Defect != copies.Lost })
 	attempts := slices.DeleteFunc(slices.Clone(state.Backups), func(b swarm.Backup) bool { return len(made.Named(b.ID, "")) > 0 })
@@ -81,7 +81,10 @@ func completeRounds(state copies.State, stack reconciler.View, volume swarm.Volu
 			if service.Backup == nil || swarm.NewVolumeID(owner, service.Backup.Volume) != volume {
 				continue
 			}
-			lacks := func(part volumeslots.Part) bool { return part.Slots != "" && len(recent.OfSlots(part.Slots)) == 0 }
+			lacks := func(part volumeslots.Part) bool {
+				member := slices.ContainsFunc(state.Nodes, func(n swarm.Node) bool { return n.ID == part.Node })
+				return part.Slots != "" && member && len(recent.OfSlots(part.Slots)) == 0
+			}
 			if slices.ContainsFunc(volumeslots.Parts(state.Records, stack.Record, service, stack.Tasks), lacks) {
 				return attempts
 			}
