@@ -192,10 +192,10 @@ func fateOf(view *store.View, node swarm.NodeID, found swarm.StandbyInfo, wanted
 	switch lost := v.Fault != "" || isLost(view, v.Node); {
 	case lost && hasNewerStandby(view, v, found):
 		return fateRetire // unlike a copy that merely stays, it is listed and can be restored
+	case !lost && !isCopyOf(found, node, v):
+		return fateRetire // neither a sync nor a failover can use it
 	case lost || wanted && !v.Standby.Usable():
 		return fateUndecided
-	case !isCopyOf(found, node, v):
-		return fateRetire
 	}
 	return fateRemove
 }
