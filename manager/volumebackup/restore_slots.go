@@ -233,7 +233,7 @@ func (t *term) placeSlots(ctx context.Context, view *store.View, l layout, job *
 	}
 	switch {
 	case errors.Is(err, ErrNoNode) && job.To == "" && directories == nil && len(taken) > 0:
-		return fmt.Errorf("%w %s: %s needs a node without another replica's copy of the volume, and no such node suits it; see `gitswarm node ls`",
+		return fmt.Errorf("%w %s: %s needs a node without another replica's copy of the volume, and no such node suits it; add or activate one (see `gitswarm node ls`)",
 			ErrNoNode, job.Service, volumeslots.Describe(job.Slots))
 	case err != nil || !slices.Contains(taken, job.To):
 		return err

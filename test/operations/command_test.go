@@ -354,7 +354,7 @@ func (w *world) runSuggested(where invocation, args []string, blocked ...string)
 			continue
 		}
 		if len(remedies) == 0 || len(tried) > maxRemedies {
-			w.failSuggestion(c)
+			w.failSuggestion(c, previous)
 			break
 		}
 		if remedy := w.runSuggested(where, remedies[0], tried...); remedy == nil || remedy.exit == 1 {
@@ -369,11 +369,15 @@ func (w *world) runSuggested(where invocation, args []string, blocked ...string)
 // maxRemedies limits how many other commands a suggested one may need.
 const maxRemedies = 4
 
-func (w *world) failSuggestion(c *command) {
+func (w *world) failSuggestion(c, suggestedBy *command) {
 	lacksGrant := c.is("restart") && c.wasRefused() && strings.Contains(c.text(), "`gitswarm policy grant ")
 	// Status must not offer an approval that admission refuses.
 	needsCommit := c.is("source rm", "retry", "start") && c.wasRefused()
+	// A restore that stops for lack of a node says so, and how to continue once there is one.
+	const noFreeNode = "no such node suits it; add or activate one"
+	needsNode := !w.advised && strings.Contains(suggestedBy.text(), noFreeNode) && strings.Contains(c.text(), noFreeNode)
 	if w.applies("suggestion", skipIf(needsCommit, "admission refuses what only a commit can fix"),
+		skipIf(needsNode, "the remedy is a new node, which the model lacks"),
 		skipIf(lacksGrant, "the remedy is a grant for one service, which the model lacks")) {
 		w.fail("suggestion", "the suggested command gitswarm %s fails, and names no remedy that helps: %s", strings.Join(c.args, " "), c.text())
 	}

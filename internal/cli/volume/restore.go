@@ -152,7 +152,7 @@ func runRestore(ctx context.Context, a *cli.App, request restoreRequest, dryRun 
 		}
 		restore, err := restoreOnce(ctx, a, client, request.forStep(step))
 		if err != nil && i > 0 {
-			return fmt.Errorf("%w\nthe earlier replicas are restored; to continue, run `gitswarm volume restore %s %s`", err, plan.Volume, stepArguments(step))
+			return fmt.Errorf("%w\nthe earlier replicas are restored; once the cause is fixed, continue with `gitswarm volume restore %s %s`", err, plan.Volume, stepArguments(step))
 		} else if err != nil {
 			return err
 		}
