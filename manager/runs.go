@@ -277,7 +277,8 @@ func (s *clusterState) stepRuns(ctx context.Context, name swarm.StackName) (requ
 	down, gone := lostNodes(view, tasks)
 	decision, starts := runs.Advance(runs.View{
 		Record: record, Tasks: tasks, Down: down, Gone: gone, Attached: s.attached.all(),
-		History: cluster.Settings.Defaulted().TaskHistory, Services: services, Next: cron.NextBehind(s.store.Behind()),
+		History: cluster.Settings.Defaulted().TaskHistory, Services: services, Restores: view.Restores(),
+		Next: cron.NextBehind(s.store.Behind()),
 	}, now)
 	decide := store.Decide{Decision: decision}
 	if len(starts) > 0 {

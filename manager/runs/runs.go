@@ -22,6 +22,7 @@ type View struct {
 	History  int                   // finished runs to keep per service, for their logs
 
 	Services []swarm.Service // desired state of all services in the stack
+	Restores []swarm.Restore // of all stacks
 	Next     func(line, zone string, after time.Time) (time.Time, error)
 }
 

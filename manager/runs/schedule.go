@@ -85,6 +85,8 @@ func (s *step) schedule(service swarm.Service) {
 	switch overlap := service.Schedule.Overlap; {
 	case s.now.Sub(due.At) > startingDeadline:
 		s.skip(service.Name, due, next, cmp.Or(due.Why, "the cluster had no leader at that time"))
+	case s.awaitsRestore(service.Name):
+		Start{Service: service.Name, due: due}.Waits(&s.decision, "its data is being restored", s.now)
 	case len(active) == 0 || overlap == swarm.OverlapAllow:
 		start := Start{Service: service.Name, At: due.At, due: due, next: next}
 		if overlap != swarm.OverlapAllow {
@@ -98,6 +100,14 @@ func (s *step) schedule(service swarm.Service) {
 	default:
 		s.skip(service.Name, due, next, "the previous run is still in progress")
 	}
+}
+
+// awaitsRestore reports whether a cron job depends on data that is being replaced, or that has yet to be migrated.
+func (s *step) awaitsRestore(service string) bool {
+	id := swarm.NewServiceID(s.Record.Name, service)
+	return slices.ContainsFunc(s.Restores, func(r swarm.Restore) bool {
+		return r.Phase >= swarm.RestoreHolding && r.Phase <= swarm.RestoreResuming && slices.Contains(r.Staging.Clients.List(), id)
+	})
 }
 
 // realigned corrects an upcoming start time that a wall clock adjustment has shifted off its
