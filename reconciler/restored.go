@@ -95,8 +95,8 @@ func (s *situation) migrating(sv *service) bool {
 	return !sv.ends && len(sv.replicas) > 0 && !s.resumed(sv) && slices.ContainsFunc(s.stepsOf(sv.want), pending)
 }
 
-// resumed reports whether a service has no mark, or has been started since. From then on, its restarts wait
-// for nobody.
+// resumed reports whether a service has no mark, or has been started since. From then on, its restarts do
+// not wait.
 func (s *situation) resumed(sv *service) bool {
 	return s.markOf(sv.name).Index == 0 || slices.ContainsFunc(sv.all(), func(st *replica) bool {
 		return st.any(func(t *task) bool { return !s.predatesRestore(t) && t.began() })

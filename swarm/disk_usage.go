@@ -1,6 +1,6 @@
 package swarm
 
-// DataKind says what a node keeps data for.
+// DataKind is what a node keeps data for.
 type DataKind string
 
 // The kinds of data.

@@ -1,4 +1,4 @@
-// Package copies lists every copy of a volume's data. Whatever chooses data, or tells a user which
+// Package copies lists every copy of a volume's data. Whatever chooses data, or shows a user which
 // data exists, chooses from this list.
 //
 // The package is pure. It asks no node and reads no bucket: a caller that is about to act refreshes
@@ -14,7 +14,7 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// Kind says how a copy came to be.
+// Kind is the origin of a copy.
 type Kind string
 
 // The kinds of copy.
@@ -200,7 +200,7 @@ func (s State) standby(v swarm.KeptVolume) List {
 }
 
 // found returns the directories that nodes report and that no record accounts for, as after a cluster restore
-// or when a host has joined again. Nobody knows when they were last written, so they count as recent, unless
+// or when a host has joined again. The time of their last write is unknown, so they count as recent, unless
 // something shows that the volume went on without them.
 func (s State) found(volume swarm.VolumeID) (list List) {
 	newest := swarm.UnrecordedCopies(volume, s.Nodes, s.Records)

@@ -37,7 +37,7 @@ func (c Claim) Key() string {
 	return string(c.Service) + "\x00" + strconv.Itoa(c.Slot) + "\x00" + c.Path + "\x00" + string(c.Node)
 }
 
-// HasData reports whether the directory has had files that nobody has given up.
+// HasData reports whether the directory has had files that were not abandoned.
 func (c Claim) HasData() bool { return !c.Empty && !c.Released }
 
 // Directory is a path on a node.
@@ -85,7 +85,7 @@ func (l Claims) Newest() (newest Claim, found bool) {
 	return newest, found
 }
 
-// Home returns the claim that says where a replica's data is. That is its own, or else that of a service
+// Home returns the claim that records where a replica's data is. That is its own, or else that of a service
 // which wrote its data directory and no longer does, as before a rename or a move to another stack.
 func (l Claims) Home(id swarm.ServiceID, slot int, service *swarm.Service, writes func(Claim) bool) (Claim, bool) {
 	own, found := l.Of(id, slot).To(Mounts(service)...).Newest()

@@ -1,4 +1,4 @@
-// Package hostdir says which host directories hold data, and on which node. A claim outlives the tasks,
+// Package hostdir records which host directories hold data, and on which node. A claim outlives the tasks,
 // the service and the stack that made it, as the files do.
 //
 // The package is pure. Nodes look at the directories themselves, see nodeagent/internal/hostwatch.

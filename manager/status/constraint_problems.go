@@ -144,7 +144,7 @@ func postponed(options []Option, service swarm.Service) []Option {
 	return options
 }
 
-// roomOption says how to get a node for the restore of a lost copy. It returns false if there is one.
+// roomOption explains how to get a node for the restore of a lost copy. It returns false if there is one.
 func (s Snapshot) roomOption(r swarm.StackRecord, v swarm.KeptVolume) (option Option, needed bool) {
 	_, users := s.usersOf(v.ID)
 	if s.there(v.Node) || len(users) == 0 {

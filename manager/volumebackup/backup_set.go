@@ -284,7 +284,7 @@ func (t *term) keptForSet(ctx context.Context, view *store.View, b swarm.Backup,
 	})
 }
 
-// pruneUnretained deletes the backups that no policy covers and that nobody needs: temporary ones that have been
+// pruneUnretained deletes the backups that no policy covers and that are not needed: temporary ones that have been
 // used or forgotten, and failures that a later backup of a volume without a policy has replaced.
 func (t *term) pruneUnretained(ctx context.Context, volumeOf map[swarm.ServiceID]swarm.VolumeID) error {
 	for _, b := range t.Store.View().Backups() {

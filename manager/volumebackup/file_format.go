@@ -91,7 +91,7 @@ func isVolumeArchive(head []byte) bool {
 	}
 }
 
-// A loader says how a service loads a file.
+// A loader describes how a service loads a file.
 type loader struct {
 	builtIn swarm.DatabaseType // empty for an archive or a custom command
 	decoded bool               // the command needs the contents; any other gets the file as it is

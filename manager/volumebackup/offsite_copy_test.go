@@ -149,7 +149,7 @@ func testUnreadableBucket(c *bucketCluster) {
 	c.wantError(c.choose(control.RestoreRequest{Volume: "shop/data"}), "to the command: a (")
 	c.wantError(c.choose(control.RestoreRequest{Volume: "staging/data", From: "shop/data"}), "only there")
 	c.must(c.choose(control.RestoreRequest{Volume: "shop/data", Backup: "a"}))
-	onNode(c, "c") // nobody else writes to the bucket, so it has nothing newer
+	onNode(c, "c") // no other cluster writes to the bucket, so it has nothing newer
 	c.must(c.choose(control.RestoreRequest{Volume: "shop/data"}))
 
 	other.breakTarget("s3")

@@ -57,7 +57,7 @@ func (m *Controller) OpenCopy(ctx context.Context, volume swarm.VolumeID, id, by
 	var opened *openCopy
 	list, err := m.candidates(ctx, request)
 	if err == nil {
-		// If the wait ended early, nobody would remove the copy.
+		// If the wait ended early, the copy would never be removed.
 		err = m.runOnLeader(context.WithoutCancel(ctx), func(ctx context.Context, t *term) error {
 			view := t.Store.View()
 			job, err := t.planOpen(ctx, view, chooser{view, request, list})
@@ -170,7 +170,7 @@ func (t *term) serve(ctx context.Context, job *restoreJob) error {
 	}
 }
 
-// endOpen tells the client of an open copy why it has ended.
+// endOpen reports to the client of an open copy why it has ended.
 func (t *term) endOpen(r swarm.Restore) {
 	if opened, found := t.restores.open.LoadAndDelete(r.Key()); found {
 		opened.(*openCopy).end(errors.New(r.Problem))

@@ -41,7 +41,7 @@ func (c chooser) source() swarm.VolumeID { return cmp.Or(c.request.From, c.reque
 
 func (c chooser) named() bool { return c.request.Backup != "" || c.request.Copy != "" }
 
-// isNone reports whether an error says that a volume has nothing to restore.
+// isNone reports whether an error means that a volume has nothing to restore.
 func isNone(err error) bool {
 	return errors.Is(err, copies.ErrNoBackup) || errors.Is(err, copies.ErrNoCopy)
 }

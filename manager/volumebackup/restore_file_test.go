@@ -82,7 +82,7 @@ func TestTruncatedDumpDoesNotReachACustomCommand(t *testing.T) {
 	}
 }
 
-// emptyDatabase answers that the database shop has no tables.
+// emptyDatabase reports that the database shop has no tables.
 type emptyDatabase struct{ *stagingNodes }
 
 func (n emptyDatabase) Command(ctx context.Context, request swarm.ExecRequest, input io.Reader, output io.Writer) error {

@@ -106,7 +106,7 @@ func (t *term) planVolume(ctx context.Context, view *store.View, p *setPlan, vol
 	return err
 }
 
-// skipError says why a restore of a stack leaves a volume as it is.
+// skipError explains why a restore of a stack leaves a volume as it is.
 type skipError struct{ error }
 
 // choose returns the copies that a volume is restored from: one, unless replicas have their own data.
@@ -220,7 +220,7 @@ func startsAlone(d stackData, service swarm.Service) bool {
 	return len(service.DependsOn) == 0 && (isDatabase(service) || !slices.ContainsFunc(d.services, mayNeed))
 }
 
-// addNotes says where the chosen copies may not be what a user expects.
+// addNotes warns where the chosen copies may not be what a user expects.
 func (p *setPlan) addNotes(view *store.View) {
 	if len(p.chosen) == 0 || p.NeedsBackup {
 		return

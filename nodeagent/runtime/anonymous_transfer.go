@@ -19,7 +19,7 @@ import (
 
 // A lineage moves to another node as one directory, which is synced like a volume: see swarm.LineageVolume.
 
-// movedFile marks a lineage that another node has taken over. Its modification time says when.
+// movedFile marks a lineage that another node has taken over. Its modification time records when.
 const movedFile = "moved"
 
 // ErrNoLineage means that no container has started with the anonymous volumes of a lineage. Its first

@@ -71,7 +71,7 @@ func describeSource(volume string, backup status.Backup, other *control.PlannedC
 	return fmt.Sprintf("%s, %s (%s)", name, age, strings.Join(details, ", "))
 }
 
-// describeNewerCopy says where a copy is, and how to restore it instead.
+// describeNewerCopy explains where a copy is, and how to restore it instead.
 func describeNewerCopy(c control.NewerCopy, plan control.RestorePlan, now time.Time) string {
 	source, where := sourceOf(plan), cli.Pick(c.Node == "", " off-site", " on "+c.Node)
 	id := cmp.Or(c.ID, c.Kind) // an older daemon names only backups

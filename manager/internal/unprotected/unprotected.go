@@ -1,4 +1,4 @@
-// Package unprotected tells from the reports of nodes which data of a service is in no copy of its volumes.
+// Package unprotected determines from the reports of nodes which data of a service is in no copy of its volumes.
 // It is pure, and does not know whether the service has backups or a standby copy.
 package unprotected
 

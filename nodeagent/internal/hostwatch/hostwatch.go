@@ -32,7 +32,7 @@ type Mount struct {
 	Output     bool // a job writes it, and another program may collect the files
 	Database   bool // it is a database's data directory, which is never empty in normal use
 	FirstStart bool // the container is filling it for the first time, and a user may still start over
-	Incomplete bool // its first start was cut short, and a user is told to empty it
+	Incomplete bool // its first start was cut short, and the advice is to empty it
 }
 
 type entry struct {

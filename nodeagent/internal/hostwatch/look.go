@@ -22,7 +22,7 @@ const (
 // temporaryRoots are cleaned by the system, at boot or by age. It is a variable for tests.
 var temporaryRoots = []string{"/tmp/", "/var/tmp/"}
 
-// identity tells a directory from a later one at its path, and from the mount point beneath it. Device
+// identity distinguishes a directory from a later one at its path, and from the mount point beneath it. Device
 // numbers change with a reboot. It is zero for what does not exist.
 type identity struct {
 	Inode uint64 `json:"inode"`

@@ -18,7 +18,7 @@ const maxEntries = 2000 // that are read of one tree
 var (
 	// databaseFiles are in the data directories of PostgreSQL, MySQL, MariaDB, MongoDB and Redis.
 	databaseFiles = []string{"PG_VERSION", "ibdata1", "mysql.ibd", "aria_log_control", "WiredTiger", "dump.rdb", "appendonly.aof.manifest"}
-	// databaseDirs are where their images keep them, unless PGDATA says otherwise.
+	// databaseDirs are where their images keep them, unless PGDATA is set.
 	databaseDirs = []string{"/var/lib/postgresql", "/var/lib/pgsql", "/var/lib/mysql", "/var/lib/mongodb", "/var/lib/redis", "/bitnami", "/data"}
 
 	// Images such as WordPress unpack their code into a VOLUME, and do so again on any other node.
@@ -76,7 +76,7 @@ func (c Container) databaseInLayer() string {
 	return ""
 }
 
-// contents says which kinds of file a tree has.
+// contents records which kinds of file a tree has.
 type contents struct{ data, database, code bool }
 
 // examine reads the tree that a container has at dir, without the mounts in it. Only files that were modified
