@@ -119,13 +119,15 @@ func dependenciesOf(services []swarm.Service, name string) []string {
 	return names
 }
 
-// awaitHalted waits until the clients of a restore have stopped on all reachable nodes.
+// awaitHalted waits until the clients of a restore have stopped on all reachable nodes. That includes tasks
+// that only wait for the volume: after the switch, they would start ahead of the migrations.
 func (t *term) awaitHalted(ctx context.Context, r swarm.Restore) error {
 	return retryFor(ctx, stopTimeout, func() error {
 		view := t.Store.View()
 		for _, id := range r.Staging.Clients.List() {
 			for _, task := range view.Tasks(id.Stack()) {
-				if task.Service == id && task.Run == nil && !task.Job && task.Status.State.Live() && nodeReady(view, task.Node) {
+				unplaced := task.Node == "" && task.Desired <= swarm.DesiredRun
+				if task.Service == id && task.Run == nil && !task.Job && task.Status.State.Live() && (unplaced || nodeReady(view, task.Node)) {
 					return fmt.Errorf("task %s, which depends on the data, did not stop", task.ID)
 				}
 			}
