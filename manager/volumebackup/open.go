@@ -46,6 +46,7 @@ type openCopy struct {
 type readyCopy struct {
 	client  swarm.ExecRequest
 	warning string
+	place   string // the path of the files, and the service in whose container they are
 }
 
 var errClosed = errors.New("it was closed")
@@ -145,7 +146,10 @@ func (t *term) serve(ctx context.Context, job *restoreJob) error {
 	if err != nil {
 		return fmt.Errorf("the service did not start on the copy: %w", err)
 	}
-	ready := readyCopy{client: swarm.ExecRequest{Task: task, Args: defaultShell}}
+	ready := readyCopy{client: swarm.ExecRequest{Task: task, Args: defaultShell}, place: "in a container of " + string(job.Service)}
+	if mount := mountOf(job.Service.Stack(), job.service, job.Volume); mount.Target != "" {
+		ready.place = "at " + mount.Target + " " + ready.place
+	}
 	if kind != "" && !job.exits {
 		env, err := t.databaseEnv(ctx, kind, job.service.Task)
 		if err == nil {
@@ -191,7 +195,7 @@ func (c *openCopy) Await(ctx context.Context, args []string, progress func(strin
 		if ready.warning != "" {
 			progress(ready.warning)
 		}
-		progress("the copy is open; it has no network, and is removed when the command ends")
+		progress("the copy is open " + ready.place + "; it has no network, and is removed when the command ends")
 		if len(args) > 0 {
 			return swarm.ExecRequest{Task: ready.client.Task, Args: args}, nil
 		}

@@ -84,8 +84,8 @@ func pushImages(c cluster) {
 // oneOffCommand is what `run` and pre_start execute.
 var oneOffCommand = []string{"/busybox", "true"}
 
-// listCommand prints the rows of a database.
-var listCommand = []string{"/busybox", "ls", "/data"}
+// listCommand prints the rows in the directory that follows it.
+var listCommand = []string{"/busybox", "ls"}
 
 // container is a running container, as its process sees itself.
 type container struct {
@@ -95,7 +95,8 @@ type container struct {
 	secret     string // the content of the secret api_key
 	privileged bool
 	oneOff     bool
-	networks   []string // only in the simulation
+	networks   []string          // only in the simulation
+	mounts     map[string]string // likewise: where the test reaches each mount
 
 	volume string // what is mounted at /data: STACK/NAME, or a path on the host
 	dir    string // where the test reaches it

@@ -101,10 +101,16 @@ func (w *world) checkOpened(c *command) {
 	} else if len(want) == 0 {
 		want, reason = w.undoYields(c, files)
 	}
-	if rows := strings.Fields(c.stdout); w.applies("copy of open") && !want.has(rows) {
+	listed := c.stdout
+	if at := openedAt.FindStringSubmatch(c.stderr); at != nil && !slices.Contains(c.args, at[1]) { // no database mounts the volume
+		listed = w.quietly(append(slices.Clone(c.args[:len(c.args)-1]), at[1])...).stdout
+	}
+	if rows := strings.Fields(listed); w.applies("copy of open") && !want.has(rows) {
 		w.fail("copy of open", "the open copy of %s has %v, but %s: %v", files, rows, reason, want)
 	}
 }
+
+var openedAt = regexp.MustCompile(`the copy is open at (\S+)`)
 
 // newestUsable returns the copies that lose the least of a database whose node is gone.
 func (w *world) newestUsable(files string) copyList {

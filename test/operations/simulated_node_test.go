@@ -143,6 +143,7 @@ func (n *simulatedNode) behave(c runtime.Container) agenttest.Behaviour {
 			must(os.MkdirAll(dirs[mount.Target], 0o755))
 		}
 	}
+	k.mounts = dirs
 	if dir := dirs["/data"]; dir != "" {
 		k.mount(dir, dir)
 	}
@@ -235,7 +236,8 @@ func (n *simulatedNode) Exec(_ context.Context, request swarm.ExecRequest, strea
 		return fmt.Errorf("%s does not run", request.Task)
 	}
 	for _, c := range n.containers() {
-		if c.id == string(request.Task) && slices.Equal(request.Args, listCommand) {
+		if c.id == string(request.Task) && len(request.Args) == 3 && slices.Equal(request.Args[:2], listCommand) {
+			c.dir = c.mounts[request.Args[2]]
 			stream.Send(swarm.ExecFrame{Stdout: []byte(strings.Join(c.rows(), "\n") + "\n")})
 		}
 	}
