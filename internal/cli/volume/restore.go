@@ -232,6 +232,17 @@ func finishRestore(ctx context.Context, a *cli.App, client *cli.Client, verb str
 	return restore, nil
 }
 
+// indexOfRestore returns the index of a restore's current state, or -1. Its ID is unique only for its volume, whose
+// name may have changed: a commit that renames or moves a lost volume is deployed as soon as the data is back.
+func indexOfRestore(restores []status.Restore, r status.Restore) int {
+	if at := slices.IndexFunc(restores, func(now status.Restore) bool { return now.Volume == r.Volume && now.ID == r.ID }); at >= 0 {
+		return at
+	}
+	return slices.IndexFunc(restores, func(now status.Restore) bool {
+		return now.ID == r.ID && now.Began != nil && r.Began != nil && now.Began.Equal(*r.Began)
+	})
+}
+
 // restoreOutage is how long awaitRestore tolerates errors. A restore outlasts a leader change.
 const restoreOutage = time.Minute
 
@@ -248,7 +259,7 @@ func awaitRestore(ctx context.Context, a *cli.App, client *cli.Client, restore s
 		}
 		var restores []status.Restore
 		err := client.Get(ctx, "/v1/volumes/restores", nil, &restores)
-		switch at := slices.IndexFunc(restores, func(r status.Restore) bool { return r.Volume == restore.Volume && r.ID == restore.ID }); {
+		switch at := indexOfRestore(restores, restore); {
 		case at >= 0:
 			restore, seen = restores[at], time.Now()
 		case time.Since(seen) > restoreOutage:
