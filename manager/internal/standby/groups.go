@@ -90,7 +90,11 @@ func (m mounts) groupOf(view *store.View, first swarm.KeptVolume) Group {
 	g := Group{Node: first.Node, Volumes: []swarm.KeptVolume{first}}
 	for i := 0; i < len(g.Volumes); i++ {
 		for _, service := range m[g.Volumes[i].ID] {
-			g.Policy = strictest(g.Policy, service.Standby)
+			// A service with a policy has one replica. The copies of other services' replicas must not compete
+			// with its data, because a node has room for only one standby copy of a name.
+			if slots := g.Volumes[i].Slots; slots == "" || slots.Has(1) {
+				g.Policy = strictest(g.Policy, service.Standby)
+			}
 			if !slices.ContainsFunc(g.Services, func(s Service) bool { return s.ID() == service.ID() }) {
 				g.Services = append(g.Services, service)
 			}

@@ -42,7 +42,7 @@ func (c *Controller) requestSync(ctx context.Context, volume swarm.KeptVolume) e
 	err := c.inLoop(ctx, func() {
 		g := c.index.mounts.groupOf(c.Store.View(), volume)
 		if g.Policy.Interval == 0 {
-			result <- errors.New("no service that mounts it has a standby policy; add `x-gitswarm: {standby: {interval: 1m}}` to the service")
+			result <- errors.New("no service that uses this copy has a standby policy; add `x-gitswarm: {standby: {interval: 1m}}` to the service")
 			return
 		}
 		state := c.stateOf(g.key())
