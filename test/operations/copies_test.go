@@ -285,19 +285,20 @@ func (w *world) readDisk(node string) (found []storedCopy) {
 	}
 	for _, dir := range parentsOf(root, ".standby/*/state.json") {
 		volume, _ := url.PathUnescape(path.Base(dir))
-		if !isPrecopy(root, dir) {
+		if holdsStandby(root, dir) {
 			add(standby, volume, "", dir+"/volume")
 		}
 	}
 	return found
 }
 
-// isPrecopy reports whether a move has copied files while their database wrote to them. Such files are from
-// no single instant, so they are not a copy that a database could recover from.
-func isPrecopy(root fs.FS, dir string) bool {
+// holdsStandby reports whether a directory has a standby copy. It has none once that has become a volume, or if a move
+// has copied the files while their database wrote to them: they are then from no single instant.
+func holdsStandby(root fs.FS, dir string) bool {
 	var state swarm.StandbyInfo
 	content, _ := fs.ReadFile(root, dir+"/state.json")
-	return json.Unmarshal(content, &state) == nil && state.Taken.IsZero()
+	_, missing := fs.Stat(root, dir+"/volume")
+	return json.Unmarshal(content, &state) != nil || !state.Taken.IsZero() && (!state.Promoted || missing == nil)
 }
 
 func parentsOf(root fs.FS, pattern string) []string {

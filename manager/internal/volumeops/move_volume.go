@@ -28,7 +28,7 @@ var ErrNoMoves = errors.New("this manager is not configured to copy volumes betw
 // RunMoves runs the volume migration controller for one leader term.
 func (c *Controller) RunMoves(ctx context.Context) error {
 	return volumes.New(volumes.Config{
-		Store: c.store, Agents: c.agents.Volumes, Users: c.state.MountedOn, Log: c.log, Prepare: c.prepareMove, Arriving: c.reviveOnSwitchover,
+		Store: c.store, Agents: c.agents.Volumes, Users: c.state.MountedOn, Log: c.log, Prepare: c.prepareMove, Arriving: c.arriving,
 		Contents: c.state.Content, Lineages: c.agents.Standby, LineagesOf: c.lineagesOf,
 	}).Run(ctx)
 }
@@ -113,6 +113,30 @@ func (c *Controller) prepareMove(ctx context.Context, move volumes.Move) error {
 		return err
 	}
 	return c.pullImages(ctx, view, users, move.To)
+}
+
+func (c *Controller) arriving(ctx context.Context, move volumes.Move) {
+	c.reviveOnSwitchover(ctx, move)
+	if move.Slots != "" {
+		c.forgetPromotedStandby(ctx, move)
+	}
+}
+
+// forgetPromotedStandby records that a split has turned the standby copy of the volumes that stay into the
+// volumes of the replicas that move.
+func (c *Controller) forgetPromotedStandby(ctx context.Context, move volumes.Move) {
+	update := store.UpdateStandby{Node: move.Node}
+	for _, id := range move.Volumes {
+		if volume, _ := volumeOn(c.store.View(), id, move.Node); volume.Standby.Node == move.To {
+			update.Volumes, update.Copies = append(update.Volumes, id), append(update.Copies, swarm.StandbyCopy{Policy: volume.Standby.Policy})
+		}
+	}
+	if len(update.Volumes) == 0 {
+		return
+	}
+	if err := c.state.Propose(ctx, store.Command{UpdateStandby: &update}); err != nil {
+		c.log.Warn("failed to record that a split has used the standby copy", "volume", move.Volumes[0], "err", err)
+	}
 }
 
 // reviveOnSwitchover lets services that gave up start again if their volumes move to the standby
