@@ -103,8 +103,9 @@ func lastStackRestore(ctx context.Context, client *cli.Client, stack string) (id
 		if err := client.Get(ctx, "/v1/volumes/copies", url.Values{"volume": {r.Volume}}, &list); err != nil {
 			return "", err
 		}
-		if replacedSince(r, list) {
-			advice = append(advice, fmt.Sprintf("to bring back the later data of %s, run `gitswarm volume undo %[1]s`", r.Volume))
+		if at := replacedSince(r, list); at >= 0 {
+			when := cli.Pick(list[at].Reachable, "", " once "+list[at].Hostname+" is back")
+			advice = append(advice, fmt.Sprintf("to bring back the later data of %s%s, run `gitswarm volume undo %[1]s`", r.Volume, when))
 		}
 	}
 	if len(advice) > 0 {
@@ -114,9 +115,9 @@ func lastStackRestore(ctx context.Context, client *cli.Client, stack string) (id
 	return id, nil
 }
 
-// replacedSince reports whether data that was in use after a restore had ended is now set aside.
-func replacedSince(r status.Restore, list []status.VolumeCopy) bool {
-	return slices.ContainsFunc(list, func(c status.VolumeCopy) bool {
+// replacedSince returns the index of the newest data that was in use after a restore had ended and is now set aside, or -1.
+func replacedSince(r status.Restore, list []status.VolumeCopy) int {
+	return slices.IndexFunc(list, func(c status.VolumeCopy) bool {
 		isLive := func(live status.VolumeCopy) bool { // c is then a retired standby copy
 			return live.Kind == string(copies.Live) && live.UID == c.UID && live.Generation == c.Generation
 		}

@@ -23,7 +23,7 @@ func TestUndoOfAStackNoticesDataThatWasReplacedLater(t *testing.T) {
 		"empty volume":                 {status.VolumeCopy{Kind: "aside", UID: "b", Defect: "empty", Taken: &after}, false},
 		"backup":                       {status.VolumeCopy{Kind: "backup", UID: "a", Generation: 2, Taken: &after}, false},
 	} {
-		if got := replacedSince(restore, []status.VolumeCopy{live, test.other}); got != test.want {
+		if got := replacedSince(restore, []status.VolumeCopy{live, test.other}) >= 0; got != test.want {
 			t.Errorf("%s: got %t, want %t", name, got, test.want)
 		}
 	}
