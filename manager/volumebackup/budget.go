@@ -116,11 +116,8 @@ func (t *term) checkRestoreBudget(ctx context.Context, view *store.View, r swarm
 		if err == nil || r.Staging.OnlyIfLost {
 			continue
 		}
-		if blocked, ok := errors.AsType[*disruption.BlockedError](err); ok {
-			err = fmt.Errorf("%w, or run `gitswarm stop %s` to accept an outage", err, view.VolumeOwner(r.Volume))
-			if hasLostCopy(view, r.Volume, blocked.Blocker) { // that member needs a restore, and a volume has one at a time
-				return finalError{err}
-			}
+		if blocked, ok := errors.AsType[*disruption.BlockedError](err); ok && hasLostCopy(view, r.Volume, blocked.Blocker) {
+			return finalError{err} // that member needs a restore, and a volume has one at a time
 		}
 		if _, transient := errors.AsType[transientError](err); !transient {
 			return finalError{err}
@@ -136,7 +133,19 @@ func (t *term) checkRestoreCanBegin(ctx context.Context, view *store.View, r swa
 	if _, transient := errors.AsType[transientError](err); transient {
 		return nil
 	}
-	return err
+	return offerOutage(view, r, err)
+}
+
+// offerOutage adds the way around the budget to an error of checkRestoreBudget. The record of a failed restore
+// must not have it, because status repeats that record when stopping the stack no longer helps.
+func offerOutage(view *store.View, r swarm.Restore, err error) error {
+	if final, ok := errors.AsType[finalError](err); ok {
+		return finalError{offerOutage(view, r, final.error)}
+	}
+	if _, blocked := errors.AsType[*disruption.BlockedError](err); !blocked {
+		return err
+	}
+	return fmt.Errorf("%w, or run `gitswarm stop %s` to accept an outage", err, view.VolumeOwner(r.Volume))
 }
 
 // hasLostCopy reports whether a member's copy of a volume is on a node that is down or was removed.

@@ -103,7 +103,7 @@ func (t *term) describePlan(ctx context.Context, view *store.View, request contr
 	if plan.Failover = failsOver(view, request, job); plan.Failover {
 		plan.Restore.To = job.from.Node
 	} else if err := t.checkRestoreBudget(ctx, view, job.Restore); err != nil {
-		plan.Waits = err.Error()
+		plan.Waits = offerOutage(view, job.Restore, err).Error()
 	}
 	return plan
 }
