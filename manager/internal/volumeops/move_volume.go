@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/manager/internal/revive"
+	"github.com/gitswarm/gitswarm/manager/internal/state"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/manager/volumes"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -112,7 +113,32 @@ func (c *Controller) prepareMove(ctx context.Context, move volumes.Move) error {
 	if err := c.checkRunnable(ctx, view, users, move.Volumes, move.To); err != nil {
 		return err
 	}
-	return c.pullImages(ctx, view, users, move.To)
+	if err := c.pullImages(ctx, view, users, move.To); err != nil {
+		return err
+	}
+	return c.displaceStandby(ctx, move)
+}
+
+// displaceStandby gives up the standby copies that other replicas' volumes of the same names have on a move's
+// destination. That node has room for one copy of a name, and sets the present one aside when the move's first sync begins.
+func (c *Controller) displaceStandby(ctx context.Context, move volumes.Move) error {
+	view := c.store.View()
+	for _, id := range move.Volumes {
+		for _, v := range view.CopiesOf(id) {
+			if !move.Synced || !v.Current() || v.Node == move.Node || v.Standby.Node != move.To {
+				continue
+			}
+			if state.IsLost(view, v.Node) && v.Standby.Usable() {
+				return fmt.Errorf("node %s has the standby copy of other data of volume %s, which is lost; see `gitswarm status`",
+					state.Hostname(view, move.To), view.VolumeName(id).Shown())
+			}
+			update := store.UpdateStandby{Node: v.Node, Volumes: []swarm.VolumeID{id}, Copies: []swarm.StandbyCopy{{Policy: v.Standby.Policy}}}
+			if err := c.state.Propose(ctx, store.Command{UpdateStandby: &update}); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 func (c *Controller) arriving(ctx context.Context, move volumes.Move) {
