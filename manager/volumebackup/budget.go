@@ -24,20 +24,28 @@ func (t *term) replicasOn(view *store.View, volume swarm.VolumeID, node swarm.No
 	return slices.DeleteFunc(t.users(view, node, []swarm.VolumeID{volume}), swarm.Task.ForRestore)
 }
 
-// checkBudget returns an error if the users of a copy must not be stopped now. It is a transientError if
-// waiting can help.
-func (t *term) checkBudget(ctx context.Context, view *store.View, volume swarm.VolumeID, node swarm.NodeID) error {
-	users := t.replicasOn(view, volume, node)
+// checkBudget returns an error if the users of the copies on some nodes must not be stopped together now. It is
+// a transientError if waiting can help.
+func (t *term) checkBudget(ctx context.Context, view *store.View, volume swarm.VolumeID, nodes ...swarm.NodeID) error {
+	var users []swarm.Task
+	for _, node := range nodes {
+		users = append(users, t.replicasOn(view, volume, node)...)
+	}
 	stack, err := disruption.Load(ctx, view, t.contents, view.VolumeOwner(volume))
 	if err != nil {
 		return err
 	}
 	for _, group := range stack.Groups() {
 		members := serving(view, group, users)
+		if len(members) > 1 && len(nodes) > 1 {
+			return fmt.Errorf("%s and %s of quorum group %s would stop together, because the copies on %s and %s both change; "+
+				"restore the replica on its own node",
+				memberName(members[0]), memberName(members[1]), group.Name, hostname(view, nodes[0]), hostname(view, nodes[1]))
+		}
 		if len(members) > 1 {
 			return fmt.Errorf("%s and %s of quorum group %s share the copy on %s and would stop together; "+
 				"run them on different nodes, or run `gitswarm stop %s` first",
-				memberName(members[0]), memberName(members[1]), group.Name, hostname(view, node), stack.Record.Name)
+				memberName(members[0]), memberName(members[1]), group.Name, hostname(view, nodes[0]), stack.Record.Name)
 		}
 		if len(members) == 0 {
 			continue
@@ -108,23 +116,21 @@ func (t *term) backsUpMember(view *store.View, stack quorum.Stack, group quorum.
 // checkRestoreBudget is checkBudget for the copies that a restore replaces. A site recovery has no quorum to
 // protect, and may have to put several members on one node. The restore of a whole stack stops all members anyway.
 func (t *term) checkRestoreBudget(ctx context.Context, view *store.View, r swarm.Restore) error {
-	if r.Staging.Set != "" {
+	var nodes []swarm.NodeID
+	for _, v := range replacedOnReadyNodes(view, r) {
+		nodes = append(nodes, v.Node)
+	}
+	if r.Staging.Set != "" || r.Staging.OnlyIfLost || len(nodes) == 0 {
 		return nil
 	}
-	for _, v := range replacedOnReadyNodes(view, r) {
-		err := t.checkBudget(ctx, view, r.Volume, v.Node)
-		if err == nil || r.Staging.OnlyIfLost {
-			continue
-		}
-		if blocked, ok := errors.AsType[*disruption.BlockedError](err); ok && hasLostCopy(view, r.Volume, blocked.Blocker) {
-			return finalError{err} // that member needs a restore, and a volume has one at a time
-		}
-		if _, transient := errors.AsType[transientError](err); !transient {
-			return finalError{err}
-		}
-		return err
+	err := t.checkBudget(ctx, view, r.Volume, nodes...)
+	if blocked, ok := errors.AsType[*disruption.BlockedError](err); ok && hasLostCopy(view, r.Volume, blocked.Blocker) {
+		return finalError{err} // that member needs a restore, and a volume has one at a time
 	}
-	return nil
+	if _, transient := errors.AsType[transientError](err); err != nil && !transient {
+		return finalError{err}
+	}
+	return err
 }
 
 // checkRestoreCanBegin returns the errors of checkRestoreBudget that waiting cannot end; see awaitIdle.
