@@ -20,6 +20,9 @@ const (
 	// failingTimeout is how long --wait allows for failing requests to end by themselves.
 	failingTimeout = 45 * time.Second
 
+	// reportDelay is how long a node needs to report that a new replica's requests fail.
+	reportDelay = 25 * time.Second
+
 	// relatedChange is how shortly before the failures a rollout of another stack must have run to be named.
 	relatedChange = time.Minute
 )
@@ -106,6 +109,22 @@ func (s Snapshot) failsRequests(r swarm.StackRecord, service swarm.Service) (cau
 func outlastedWarmUp(rollout swarm.Rollout, service string, f failingRequests) bool {
 	stillFailed := func(v swarm.Verification) bool { return v.Service == service && !v.FailingSince.IsZero() }
 	return rollout.Operator == "" && f.Since.Before(rollout.Over) && slices.ContainsFunc(rollout.Verifications, stillFailed)
+}
+
+// mayStillFail reports whether a service has just come back without a rollout, as after a stop, although its last
+// rollout ended with errors. The nodes forget those when its replicas go, and nothing else verifies the new ones.
+func (s Snapshot) mayStillFail(r swarm.StackRecord, service swarm.Service, tasks []swarm.Task) bool {
+	failed := func(v swarm.Verification) bool {
+		return v.Service == service.Name && (v.Persists || !v.FailingSince.IsZero())
+	}
+	if r.Rollout.Over.IsZero() || !slices.ContainsFunc(r.Rollout.Verifications, failed) {
+		return false
+	}
+	id := swarm.NewServiceID(r.Name, service.Name)
+	return !slices.ContainsFunc(tasks, func(t swarm.Task) bool {
+		observed := !t.Status.Healthy.After(r.Rollout.Over) || s.Now.Sub(t.Status.Healthy) >= reportDelay
+		return t.Service == id && t.Run == nil && t.Status.State == swarm.TaskHealthy && observed
+	})
 }
 
 // awaitsVerification reports whether a first deployment has failed by its responses, and will be retried once its

@@ -101,6 +101,8 @@ func (s Snapshot) count(r swarm.StackRecord, service swarm.Service, tasks []swar
 	if why, final := s.unreachable(r, service); why != "" && sum.healthy > 0 {
 		sum.unreachable, sum.final = why, sum.final || final && len(sum.waits) == 0
 		sum.waits = append(sum.waits, why)
+	} else if sum.healthy > 0 && s.mayStillFail(r, service, tasks) {
+		sum.waits = append(sum.waits, "waiting to see whether requests to "+service.Name+" still fail")
 	}
 	sum.message = FirstFew(missing)
 	s.evaluatePaths(&sum, r, service, tasks)
