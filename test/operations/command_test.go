@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/gitswarm/gitswarm/manager/api"
 )
 
 // command is a gitswarm command that the user ran.
@@ -318,7 +320,7 @@ func (w *world) follow(subject string) {
 			if !ok || tried[rest] {
 				continue
 			}
-			tried[rest], w.advised = true, p.Advice != nil
+			tried[rest], w.advised = true, p.Advice != nil && !asksForNode(p)
 			down := len(w.down)
 			c := w.runSuggested(w.directoryOf(p.Subject), strings.Fields(rest))
 			if w.advised = false; c != nil && c == w.last && c.exit != 1 || len(w.down) < down {
@@ -326,6 +328,17 @@ func (w *world) follow(subject string) {
 			}
 		}
 	}
+}
+
+// asksForNode reports whether the first advice for lost data is to add a node. The test has none to add, so the
+// command that it follows is a later option.
+func asksForNode(p api.Problem) bool {
+	for _, option := range p.Advice.Options {
+		if option.Kind != "wait" {
+			return option.Kind == "place" && option.Command == "" && strings.HasPrefix(option.Text, "Add a node")
+		}
+	}
+	return false
 }
 
 // directoryOf returns where the user runs the commands for a local project.
