@@ -27,7 +27,7 @@ type Search struct {
 	Tasks []swarm.Task   // the selected tasks that still exist
 	Nodes []swarm.Node   // those that may have logs of Query.Stacks
 
-	// Strict makes it a failure, and not a notice, if a node that has some of Tasks cannot be read.
+	// Strict makes it a failure, and not a notice, if one of Nodes has some of Tasks and cannot be read.
 	Strict bool
 }
 
@@ -66,7 +66,7 @@ func (s Search) Run(ctx context.Context, streams Streams, emit func(swarm.LogLin
 	}
 	var result Result
 	for _, p := range parts {
-		if s.Strict && len(p.query.Tasks) > 0 && p.err != nil {
+		if s.Strict && len(p.query.Tasks) > 0 && p.err != nil && !p.removed {
 			result.Failed = errors.Join(result.Failed, p.err)
 			continue
 		}
@@ -81,6 +81,8 @@ type part struct {
 	query swarm.LogQuery
 	gaps  []swarm.LogGap // one for each service and reason
 	err   error
+
+	removed bool // the node has left the cluster, so no later search can do better
 }
 
 func (s Search) parts() (parts []*part) {
@@ -94,6 +96,7 @@ func (s Search) parts() (parts []*part) {
 	for _, id := range slices.Sorted(maps.Keys(nodes)) {
 		p := &part{node: nodes[id], query: s.Query}
 		p.query.Node, p.query.Tasks = id, tasks[id]
+		p.removed = !slices.ContainsFunc(s.Nodes, func(n swarm.Node) bool { return n.ID == id })
 		if p.outdated() && (p.query.Grep != "" || !p.query.Until.IsZero()) {
 			p.query.Tail = -1 // its last lines are not the last ones that match
 		}
@@ -152,6 +155,8 @@ func (p *part) notices() (notices []Notice) {
 			gap.From.UTC().Format(time.RFC3339), gap.To.UTC().Format(time.RFC3339), cmp.Or(gapCauses[gap.Reason], string(gap.Reason)))
 	}
 	switch {
+	case p.err != nil && p.removed:
+		add(Unreachable, "lines may be missing: the logs of %s were on a node that has left the cluster", p.query.Tasks[0])
 	case p.err != nil && p.node.State == swarm.NodeDown:
 		add(Unreachable, "lines may be missing: %s is down; its logs are unavailable until it returns", name)
 	case p.err != nil:

@@ -92,3 +92,14 @@ func TestAnOlderNodeSendsAllLinesOfASearch(t *testing.T) {
 		t.Errorf("got %q, want both lines and a notice", got)
 	}
 }
+
+func TestATaskOnARemovedNodeDoesNotFailASearch(t *testing.T) {
+	search := Search{
+		Query: swarm.LogQuery{Tail: -1}, Strict: true, Tasks: []swarm.Task{{ID: "shop/web.1.a", Node: "a"}, {ID: "shop/web.1.b", Node: "b"}},
+		Nodes: []swarm.Node{node("b", swarm.NodeReady, swarm.Level)},
+	}
+	want := "1 \nunreachable: lines may be missing: the logs of shop/web.1.a were on a node that has left the cluster"
+	if got, failed := run(t, search, nodeStreams{"b": {line(1)}}); got != want || failed != nil {
+		t.Errorf("got %q, %v; want %q", got, failed, want)
+	}
+}
