@@ -41,8 +41,8 @@ func (s *changes) fill(st *replica, g target, fresh bool) {
 		s.create(st, g, time.Time{})
 	case last.environment():
 		at := state.Since.Add(s.limitBackoff(last, backoff(st, last)))
-		if home := s.node(last.DataNode); last.Node != last.DataNode && home != nil && takes(home) {
-			at = state.Since.Add(firstBackoff) // the node with the replica's data is back
+		if s.dataNodeChanged(last) {
+			at = state.Since.Add(firstBackoff)
 		}
 		if _, why := s.noRoomBeside(st, g); why == "" && s.now.Before(at) {
 			s.ask(at)
@@ -58,6 +58,16 @@ func (s *changes) fill(st *replica, g target, fresh bool) {
 		s.create(st, g, at)
 		s.happened("task", st, "was restarted: "+reason(last))
 	}
+}
+
+// dataNodeChanged reports whether a task's successor has no reason to be refused for lack of the replica's host
+// directories: their node is back, or it was drained or removed, so that the replica may start without them.
+func (s *situation) dataNodeChanged(t *task) bool {
+	if t.DataNode == "" || t.DataNode == t.Node {
+		return false
+	}
+	home := s.node(t.DataNode)
+	return home == nil || takes(home) || home.Availability == swarm.NodeDrained
 }
 
 // successorDue reports whether a task was asked to go for another that is not
