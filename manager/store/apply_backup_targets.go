@@ -103,7 +103,7 @@ func (ch *change) importBackups(found ImportBackups) error {
 	} else if target, ok := get[swarm.BackupTarget](ch.txn, tableBackupTargets, found.Target); !ok {
 		return fmt.Errorf("import backups from target %q: %w", found.Target, ErrNotFound)
 	} else if found.Complete {
-		target.Listed = ch.now
+		target.Listed, target.Unlisted = ch.now, false
 		put(ch.txn, tableBackupTargets, target)
 	}
 	imported := 0

@@ -51,7 +51,7 @@ func (t Targets) Set(ctx context.Context, change control.BackupTargetChange, by 
 	reconnect := change.SecretKey != "" || change.Endpoint != nil || change.Region != nil || len(change.Authority) > 0 ||
 		change.TakeOver || old.ReadOnly && !target.ReadOnly
 	if reconnect {
-		target.Listed = time.Time{} // another cluster may have written to it, or it is another bucket
+		target.Unlisted = t.Store.Speaks(swarm.ChangeLevel) // another cluster may have written to it, or it is another bucket
 		if result.Lock, err = t.verify(ctx, client, target, change.TakeOver); err != nil {
 			return result, explain(err, change)
 		}
