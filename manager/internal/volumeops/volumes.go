@@ -175,7 +175,12 @@ func isOfLaterReplica(view *store.View, volume swarm.KeptVolume) bool {
 // the first replica never does.
 func (c *Controller) leftByScaleDown(view *store.View, volume swarm.KeptVolume) bool {
 	wants := func(task swarm.Task) bool {
-		return task.Run == nil && task.Desired <= swarm.DesiredRun && slices.Contains(c.state.MountedBy(view, task), volume.ID)
+		// A task that has ended by itself keeps its desired state, even after its successor was stopped.
+		follows := func(t swarm.Task) bool {
+			return t.Run == nil && t.Replica() == task.Replica() && t.Created.After(task.Created)
+		}
+		past := !task.Status.State.Live() && slices.ContainsFunc(view.Tasks(task.Service.Stack()), follows)
+		return task.Run == nil && task.Desired <= swarm.DesiredRun && !past && slices.Contains(c.state.MountedBy(view, task), volume.ID)
 	}
 	waits := func(task swarm.Task) bool {
 		return task.Node == "" && task.Status.State.Live() && volume.Slots.Has(task.Slot) && wants(task)
