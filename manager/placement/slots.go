@@ -114,18 +114,22 @@ func avoidIdleCopies(w *scheduler.Wanted, view *store.View, stackView reconciler
 	w.Blocked = cmp.Or(w.Blocked, reason)
 }
 
-// awaitNodeOfMember holds a quorum member without data if its only possible node is that of a member which is
-// scaled away. That one cannot stop while this one is missing, and its data would stay on the node anyway.
+// awaitNodeOfMember holds a replica without data if its only possible node is that of a replica which is being
+// scaled away, because that one's data would stay on the node. In a quorum group, it could not even stop.
 func awaitNodeOfMember(w *scheduler.Wanted, view *store.View, stackView reconciler.View, service swarm.Service, id swarm.VolumeID, kept []swarm.KeptVolume) {
 	replicas, _ := stackView.Record.ReplicasOf(&service)
 	at := slices.IndexFunc(kept, func(v swarm.KeptVolume) bool { return v.Slots != "" && v.Slots.First() > max(replicas, w.Slot) })
-	if at < 0 || service.Quorum == "" || !needsOwnNode(w, service, id) || hasFreeNode(view, service, kept) {
+	if at < 0 || !needsOwnNode(w, service, id) || hasFreeNode(view, service, kept) {
 		return
 	}
+	obstacle := "whose data stays there when it is scaled away"
+	if service.Quorum != "" {
+		obstacle = "which cannot leave its quorum group while this one is missing"
+	}
 	if host, known := view.Node(kept[at].Node); known {
-		w.Blocked = cmp.Or(w.Blocked, fmt.Sprintf("%[1]s has replica %[2]s, which cannot leave its quorum group while this one is missing. "+
+		w.Blocked = cmp.Or(w.Blocked, fmt.Sprintf("%[1]s has replica %[2]s, %[4]s. "+
 			"Add a node, or stop the stack and delete the data of replica %[2]s with `gitswarm volume rm %[3]s --node %[1]s`",
-			host.Description.Hostname, kept[at].Slots, view.VolumeName(id).Shown()))
+			host.Description.Hostname, kept[at].Slots, view.VolumeName(id).Shown(), obstacle))
 	}
 }
 
