@@ -3,6 +3,8 @@ package api
 import (
 	"context"
 	"fmt"
+	"path"
+	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/control/backend"
 	"github.com/gitswarm/gitswarm/manager/api/access"
@@ -22,6 +24,13 @@ func (s *Server) abandonDirectory(ctx context.Context, request volumeBody) (*bod
 	if err != nil {
 		return nil, err
 	}
-	return answer(Done{Text: fmt.Sprintf("abandoned host directory %s on %s: its services may start with an EMPTY directory; no file was deleted",
-		request.Volume, s.hostname(id))})
+	text := fmt.Sprintf("abandoned host directory %s on %s: its services may start with an EMPTY directory; no file was deleted",
+		request.Volume, s.hostname(id))
+	for _, c := range records(s.View()).HostDirectories().Outdated(id) {
+		line := "\n" + s.hostname(c.Node) + " may have older files in that directory; a service starts on them if no other node can run it"
+		if c.Path == path.Clean(request.Volume) && !c.Empty && !strings.Contains(text, line) {
+			text += line
+		}
+	}
+	return answer(Done{Text: text})
 }

@@ -22,11 +22,12 @@ func preferBindMountNode(w *scheduler.Wanted, view *store.View, stackView reconc
 	tasks := stackView.Tasks
 	same := func(t *swarm.Task) bool { return t.Service == w.Service && t.Slot == w.Slot }
 	stored := storedDirectories(view, stackView, service)
-	if w.Home = task.DataNode; w.Home == "" {
-		w.Home, _ = stored.home(service, w.Slot)
-	}
-	if task.DataNode != "" {
-		for _, c := range stored.claims.To(service.DataDirectories()...).Outdated(task.DataNode) {
+	home, abandoned := stored.home(service, w.Slot)
+	w.Home = cmp.Or(task.DataNode, home)
+	needsData := task.DataNode != "" && stored.dataNode(view, service, w.Slot) != "" // the task may have waited since before that ended
+	outdated := stored.claims.To(service.DataDirectories()...).Outdated(w.Home)
+	if needsData || abandoned && hasNodeWithout(view, service, outdated) {
+		for _, c := range outdated {
 			w.Constraints = append(slices.Clone(w.Constraints), "node.id!="+string(c.Node))
 		}
 	}
@@ -35,6 +36,14 @@ func preferBindMountNode(w *scheduler.Wanted, view *store.View, stackView reconc
 			w.Earlier = append(w.Earlier, t.ID)
 		}
 	}
+}
+
+// hasNodeWithout reports whether a service could run on a node that has none of the claims. A user who abandons
+// a directory expects an empty one, and not the older files of another node.
+func hasNodeWithout(view *store.View, service swarm.Service, claims hostdir.Claims) bool {
+	return slices.ContainsFunc(view.Nodes(), func(node swarm.Node) bool {
+		return TakesTasks(node) && service.Fits(&node) && !slices.ContainsFunc(claims, func(c hostdir.Claim) bool { return c.Node == node.ID })
+	})
 }
 
 // pinToWorkTree keeps a replica that mounts a working tree of `gitswarm up` on the host that has it. For a

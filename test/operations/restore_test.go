@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/manager/api"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -189,13 +190,29 @@ func (w *world) adoptYields(c *command, files string) (copyList, string) {
 func (w *world) abandonYields(c *command, files string) (copyList, string) {
 	empty := copyList{{kind: inPlace, place: "any node"}}
 	if strings.HasPrefix(files, "/") {
-		return slices.Concat(empty, w.unchanged(files)), "a host directory was abandoned, which deletes no file"
+		return slices.Concat(empty, w.unchanged(files), w.olderFiles(c, files)), "a host directory was abandoned, which deletes no file"
 	}
 	if w.advised {
 		return empty, "advice uses abandon only to start empty"
 	}
 	return slices.Concat(empty, w.data.copies[files].ofKind(inPlace).where(func(k dataCopy) bool { return k.place != w.data.histories[files].node })),
 		"the volume was abandoned"
+}
+
+// olderFiles returns what a host directory has held before, if a command has warned of such files on every node
+// that takes containers.
+func (w *world) olderFiles(c *command, files string) (older copyList) {
+	var nodes []api.Node
+	w.get("/v1/nodes", &nodes)
+	if slices.ContainsFunc(nodes, func(n api.Node) bool {
+		return w.isUp(n.Hostname) && n.Availability == "active" && !strings.Contains(c.text(), n.Hostname+" may have older files")
+	}) {
+		return nil
+	}
+	for _, rows := range w.data.histories[files].states {
+		older = append(older, dataCopy{kind: inPlace, place: "an earlier node", rows: rows})
+	}
+	return older
 }
 
 // expectCopies works out which rows each database must have after a command that replaces data.
