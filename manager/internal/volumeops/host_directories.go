@@ -16,6 +16,9 @@ import (
 // AbandonDirectory gives up the files of a host directory, so that its services may start without them. It
 // deletes nothing. node may be empty if only one has the directory. It returns that node.
 func (c *Controller) AbandonDirectory(ctx context.Context, dir string, node swarm.NodeID, by string) (swarm.NodeID, error) {
+	if err := c.claimAwaited(ctx, hostdir.Directory{Node: node, Path: path.Clean(dir)}); err != nil {
+		return "", fmt.Errorf("abandon host directory %s: %w", dir, err)
+	}
 	view := c.store.View()
 	claims := view.HostDirectories().Where(func(claim hostdir.Claim) bool {
 		return claim.Path == path.Clean(dir) && (claim.Node == node || node == "" && !claim.Released)
@@ -35,6 +38,37 @@ func (c *Controller) AbandonDirectory(ctx context.Context, dir string, node swar
 		return "", fmt.Errorf("abandon host directory %s: in use by %s on node %s; run `gitswarm stop %s` first", dir, user.ID, nodes[0], user.Service.Stack())
 	}
 	return claims[0].Node, c.state.Propose(ctx, store.Command{By: by, AbandonDirectory: new(claims[0].Directory())})
+}
+
+// claimAwaited records the claims of the replicas that wait for a directory which they have not used yet, so that
+// it can be abandoned. Its files are expected on the node where they last ran.
+func (c *Controller) claimAwaited(ctx context.Context, dir hostdir.Directory) error {
+	view := c.store.View()
+	if !state.IsLost(view, dir.Node) {
+		return nil
+	}
+	for record := range view.EachStack() {
+		var update hostdir.Update
+		for _, task := range view.Tasks(record.Name) {
+			if task.DataNode == "" || task.DataNode != dir.Node {
+				continue
+			}
+			service, _ := c.state.ServiceOfTask(view, task)
+			claim := hostdir.Claim{Node: dir.Node, Path: dir.Path, Service: task.Service, Slot: task.Slot, Since: task.Created}
+			recorded := func(other hostdir.Claim) bool { return other.Key() == claim.Key() }
+			if len(hostdir.Claims{claim}.To(service.DataDirectories()...)) > 0 && !slices.ContainsFunc(view.HostDirectoriesOf(record.Name), recorded) {
+				update.Put = append(update.Put, claim)
+			}
+		}
+		if update.Empty() {
+			continue
+		}
+		decide := store.Decide{Decision: swarm.Decision{Stack: record.Name, Version: record.Version}, HostDirectories: update}
+		if err := c.state.Propose(ctx, store.Command{Decide: &decide}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // directoryUser returns a task that runs on the directory of the claims, unless another one waits for its files.
