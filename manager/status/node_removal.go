@@ -47,16 +47,32 @@ func (s Snapshot) removalWarning(list copies.List, c copies.Copy, references *ow
 		return fmt.Sprintf("%s had %s, of volume %s, which can no longer be restored", node, c.Describe(), name)
 	case c.Kind == copies.Backup:
 		text := s.backupRemovalWarning(list, c)
-		if text != "" && len(live) > 0 {
-			text += "; run `gitswarm volume backup " + name + "`"
+		switch {
+		case text == "" || len(live) == 0:
+			return text
+		case s.losesMember(s.owner(c.Volume), c.Node):
+			return text + "; back it up again once its stack's quorum group is complete"
 		}
-		return text
+		return text + "; run `gitswarm volume backup " + name + "`"
 	case len(live) == 0:
 		return fmt.Sprintf("the %s copy of volume %s was on %s, and the volume has no usable live copy", c.Kind, name, node)
 	case c.Kind == copies.Standby:
 		return fmt.Sprintf("the standby copy of volume %s was on %s; the volume cannot fail over until another node has one", name, node)
 	}
 	return ""
+}
+
+// losesMember reports whether a member of one of a stack's quorum groups has its data on a node that is lost or is
+// being removed. Until that member is recovered, no other can stop for a backup.
+func (s Snapshot) losesMember(stack swarm.StackName, node swarm.NodeID) bool {
+	r, _ := s.Record(stack)
+	content, _ := s.ContentOf(Target(r))
+	lost := func(id swarm.VolumeID) bool {
+		return slices.ContainsFunc(s.recordsOf(id), func(v swarm.KeptVolume) bool { return v.Current() && (v.Node == node || !s.there(v.Node)) })
+	}
+	return content != nil && slices.ContainsFunc(content.Services, func(service swarm.Service) bool {
+		return service.Quorum != "" && slices.ContainsFunc(namedVolumes(stack, service, false), lost)
+	})
 }
 
 // backupRemovalWarning returns "" unless a backup is the newest of its replicas, and is only on its node.
