@@ -139,7 +139,7 @@ func (w *world) checkOutcomes() {
 		}
 		exit := w.waitFor(p, w.pace.degraded.String()).exit
 		p.judged = exit != exitWaiting
-		w.checkExitCode(p, exit)
+		w.checkExitCode(p, exit, history)
 		w.checkHistory(p, exit, history)
 		w.checkForge(p, exit, history)
 	}
@@ -154,7 +154,7 @@ func (w *world) isUndisturbed(stack string) bool {
 	return st.Suspended == "" && (st.Rollout == nil || st.Rollout.Operator == "")
 }
 
-func (w *world) checkExitCode(p *push, exit int) {
+func (w *world) checkExitCode(p *push, exit int, history histories) {
 	isHead := p.commit == w.repo.head()
 	held := slices.ContainsFunc(w.status.Stacks, func(st api.Stack) bool {
 		return st.Suspended != "" || st.Stopped != nil || problemKind(st) != "" && problemKind(st) != "quarantine"
@@ -179,7 +179,7 @@ func (w *world) checkExitCode(p *push, exit int) {
 			w.fail("outcome", "nothing is in progress, but --wait for %.7s exits with %d", p.commit, exit)
 		}
 	case !isHead || !healthy || held:
-	case p.changesNoStack():
+	case p.changesNoStack() && !history.failedAfterApply(p):
 		w.fail("wait", "%.7s changes no stack, but --wait exits with %d", p.commit, exit)
 	case w.unhealthy() == "":
 		w.fail("wait", "all stacks run %.7s, but --wait exits with %d", p.commit, exit)
@@ -222,6 +222,17 @@ func (h histories) of(p *push) map[string]historyRow {
 		}
 	}
 	return newest
+}
+
+// failedAfterApply reports whether a commit replaced what `stack apply` had deployed, and was then rolled back or
+// failed. It has changed that stack, even if it equals its parent.
+func (h histories) failedAfterApply(p *push) bool {
+	for _, rows := range h {
+		if at := decisiveRow(rows, p.commit); at >= 0 && at+1 < len(rows) && rows[at].hasFailed() && rows[at+1].Kind == "apply" {
+			return true
+		}
+	}
+	return false
 }
 
 // decisiveRow returns the index of a commit's newest row, or -1. Once the commit has succeeded, its result
