@@ -139,6 +139,7 @@ type Use struct {
 	Running bool // the task Runs, and its node is up
 
 	StartedEmpty bool // the directory had no files before the task's container
+	Refused      bool // the node has rejected an earlier task of the replica, because the files were only on its DataNode
 }
 
 type replicaPath struct {
@@ -167,7 +168,7 @@ func (l Claims) Observe(uses []Use, writes func(Claim) bool) (update Update) {
 		recorded[key] = append(recorded[key], c)
 	}
 	for _, use := range latest(uses) {
-		next, changed := l.after(use, recorded[use.key()])
+		next, changed := l.after(use, recorded[use.key()], writes)
 		if !changed {
 			continue
 		}
@@ -175,8 +176,9 @@ func (l Claims) Observe(uses []Use, writes func(Claim) bool) (update Update) {
 		if !next.Served {
 			continue
 		}
-		// A node starts a task with another DataNode only if it has the files, so the directory is shared.
-		failedOver := func(c Claim) bool { return c.Node == use.Task.DataNode && c.Node != next.Node }
+		// A node starts a task with another DataNode only if it has the files, so the directory is shared,
+		// unless someone has copied them there.
+		failedOver := func(c Claim) bool { return c.Node == use.Task.DataNode && c.Node != next.Node && !next.Local }
 		update.Drop = append(update.Drop, recorded[use.key()].Where(failedOver)...)
 		for _, former := range l.Where(func(c Claim) bool { return c.Directory() == next.Directory() && c.Service != next.Service }) {
 			if former.Since.Before(next.Since) && !former.TakenOver && !writes(former) {
@@ -209,10 +211,11 @@ func latest(uses []Use) (found []Use) {
 
 // after returns the claim that a use makes or renews, and whether that differs from the recorded one. own
 // has the replica's claims to the path. A task that has ended revives no claim that was abandoned.
-func (l Claims) after(use Use, own Claims) (next Claim, changed bool) {
+func (l Claims) after(use Use, own Claims, writes func(Claim) bool) (next Claim, changed bool) {
 	next = use.claim()
 	leftBehind := func(c Claim) bool { return c.Node != next.Node && c.HasData() && c.Since.Before(next.Since) }
-	next.Local = use.StartedEmpty && slices.ContainsFunc(own, leftBehind)
+	formerLeft := func(c Claim) bool { return c.Path == next.Path && c.Slot == next.Slot && leftBehind(c) && !writes(c) }
+	next.Local = use.Refused || use.StartedEmpty && (slices.ContainsFunc(own, leftBehind) || slices.ContainsFunc(l, formerLeft))
 	at := slices.IndexFunc(own, func(c Claim) bool { return c.Node == next.Node })
 	if at < 0 {
 		for _, c := range l.Where(func(c Claim) bool { return c.Directory() == next.Directory() }) {

@@ -121,3 +121,13 @@ func TestOnlyDirectoriesThatMayHoldDataAreWatched(t *testing.T) {
 		}
 	}
 }
+
+func TestFilesThatARenamedServiceLeftBehindAreOutdated(t *testing.T) {
+	c := &cluster{T: t}
+	c.start("shop/db", "n1", "", true)
+	task := &swarm.Task{Service: "shop/postgres", Slot: 1, Node: "n2", Created: time.Unix(20, 0)}
+	c.uses = append(c.uses, Use{Task: task, Path: "/srv/db", Running: true, StartedEmpty: true})
+	if c.observe(); len(c.claims.Outdated("n2")) != 1 {
+		t.Errorf("the files on n1 count as a shared mount: %+v", c.claims)
+	}
+}

@@ -147,3 +147,34 @@ func TestARollbackReturnsToTheNodeOfItsHostDirectory(t *testing.T) {
 		}
 	}
 }
+
+func TestFilesCopiedAfterARefusalAreNoSharedMount(t *testing.T) {
+	d := newDepot(t)
+	for _, id := range []swarm.NodeID{"n1", "n2", "n3"} {
+		d.propose(store.Command{PutNode: &swarm.Node{ID: id, State: swarm.NodeReady}})
+	}
+	mounts := []swarm.Mount{{Kind: swarm.MountBind, Source: "/srv/db", Target: "/data"}}
+	service := swarm.Service{Name: "db", Spec: "v1", Replicas: 1, Task: swarm.TaskSpec{Mounts: mounts}}
+	task := func(node swarm.NodeID, second int64, status swarm.TaskStatus) swarm.Task {
+		return swarm.Task{Service: "shop/db", Slot: 1, Spec: "v1", Node: node, DataNode: "n1", Created: time.Unix(second, 0), Status: status}
+	}
+	served := swarm.TaskStatus{State: swarm.TaskHealthy, Started: day(1), Healthy: day(1)}
+	for name, test := range map[string]struct {
+		refusedOn swarm.NodeID
+		empty     uint64
+		outdated  int
+	}{
+		"its new node had no files":       {"n2", 1, 1},
+		"only another node had none":      {"n3", 1, 0},
+		"the rejection had another cause": {"n2", 0, 0},
+	} {
+		tasks := []swarm.Task{task("n1", 1, served), task(test.refusedOn, 2, swarm.TaskStatus{State: swarm.TaskRejected, StartedEmpty: test.empty}), task("n2", 3, served)}
+		var claims hostdir.Claims
+		for n := range tasks {
+			claims = claims.With(claims.Observe(usesBy(d.store.View(), &service, mounts, tasks[:n+1]), func(hostdir.Claim) bool { return true }))
+		}
+		if got := claims.Outdated("n2"); len(got) != test.outdated {
+			t.Errorf("%s: got outdated claims %+v, want %d", name, got, test.outdated)
+		}
+	}
+}

@@ -99,10 +99,20 @@ func usesBy(view *store.View, service *swarm.Service, mounts []swarm.Mount, task
 			uses = append(uses, hostdir.Use{
 				Task: task, Path: hostdir.Path(m), Running: running,
 				Empty: task.Status.EmptyMounts&bit != 0, StartedEmpty: task.Status.StartedEmpty&bit != 0,
+				Refused: wasRefused(tasks, task, bit),
 			})
 		}
 	}
 	return uses
+}
+
+// wasRefused reports whether a task has started away from its data, on a node that had rejected its replica for
+// lack of the files of the mount with a hostdir.Bit.
+func wasRefused(tasks []swarm.Task, task *swarm.Task, bit uint64) bool {
+	return task.DataNode != "" && task.DataNode != task.Node && slices.ContainsFunc(tasks, func(t swarm.Task) bool {
+		same := t.Replica() == task.Replica() && t.Spec == task.Spec && t.Node == task.Node && t.DataNode == task.DataNode
+		return same && t.Status.State == swarm.TaskRejected && t.Status.StartedEmpty&bit != 0
+	})
 }
 
 // startedAs reports whether a task's container has run with the mounts of a service. A run has a spec of its own.
