@@ -24,7 +24,7 @@ func (s Snapshot) missingDirectoryProblems(r swarm.StackRecord) (found []Problem
 		node := s.Hostname(task.Node)
 		problem := Problem{Code: codeHostDirectoryMissing, Subject: string(r.Name), Service: task.Service}
 		problem.Text = fmt.Sprintf("%s on %s %s", s.nameOf(task), node, task.Status.Message)
-		options := []Option{{Kind: "wait", Text: "Mount its disk on " + node + " or put the files back, and the service starts by itself"}}
+		options := []Option{{Kind: "wait", Text: "Mount its disk on " + node + ", or copy the files there" + thenRename}}
 		if dir := s.missingDirectory(r, task); dir != "" {
 			problem.Text = fmt.Sprintf("%s cannot start: host directory %s on %s had files, and is now missing or empty", s.nameOf(task), dir, node)
 			command := fmt.Sprintf("gitswarm volume abandon %s --node %s", shellwords.Quote(dir), s.nodeArgument(task.Node))

@@ -18,6 +18,9 @@ var codeHostDirectoryUnavailable = define(Definition{
 	Remedy:  "Bring the node back, copy the files to another node, or give them up with `gitswarm volume abandon PATH`.",
 })
 
+// thenRename ends the advice to copy files into a host directory. A service starts as soon as there is one file.
+const thenRename = ", and rename the finished copy to that path; the service then starts by itself"
+
 // lostDirectoryProblems reports the services that other nodes refuse to start, because their files are in a host
 // directory on a node that is down.
 func (s Snapshot) lostDirectoryProblems() (found []Problem) {
@@ -63,7 +66,7 @@ func (s Snapshot) lostDirectoryProblem(service swarm.Service, task swarm.Task) P
 		Text:  fmt.Sprintf("%s cannot start: its data is in %s on %s", service.Name, where, s.describeLost(task.DataNode)),
 		Since: s.node(task.DataNode).Since, Cause: s.lostNodeCause(task.DataNode),
 		Advice: &Advice{append(s.waitOptions(task.DataNode),
-			Option{Kind: "restore", Text: "Copy your own backup of the files to the same path on another node, and the service starts by itself"},
+			Option{Kind: "restore", Text: "Copy your own backup of the files to another node" + thenRename},
 			Option{"release", "As a last resort, start with an EMPTY directory", strings.Join(commands, " && ")},
 		)},
 	}
