@@ -339,3 +339,15 @@ func TestNoBackupIsSuggestedThatCannotBeMade(t *testing.T) {
 		}
 	}
 }
+
+func TestVolumeWithoutAPolicyShowsItsNewestBackup(t *testing.T) {
+	e := newEstate()
+	e.deploy(2*time.Hour, nil)
+	if got := e.VolumeOf(e.Volumes[0]).Protection; got != nil {
+		t.Errorf("without backups, the protection is %+v", got)
+	}
+	want := e.backup(time.Hour).ID
+	if got := e.VolumeOf(e.Volumes[0]).Protection; got == nil || got.Newest == nil || got.Newest.ID != want || len(got.Problems) > 0 {
+		t.Errorf("the protection is %+v, want backup %s and no problems", got, want)
+	}
+}

@@ -263,6 +263,10 @@ func (s Snapshot) protectionOfVolume(id swarm.VolumeID, shared bool) *Protection
 			}
 		}
 	}
+	if backups := s.backupsOf(id); len(backups) > 0 { // they were taken on request, or the policy was removed
+		view := (&protected{Snapshot: s, id: id, volume: s.currentVolume(id), backups: backups}).view()
+		return &view
+	}
 	return nil
 }
 
