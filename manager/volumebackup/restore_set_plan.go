@@ -202,6 +202,7 @@ func (t *term) planCopy(ctx context.Context, view *store.View, p *setPlan, volum
 	p.Volumes = append(p.Volumes, control.RestoredVolume{
 		Volume: view.VolumeName(volume).Shown(), Replicas: string(job.Slots), Node: hostname(view, job.To),
 		Source: view.VolumeName(c.Volume).Shown(), Copy: c.ID, Kind: string(c.Kind), Taken: &c.Taken,
+		New: len(copiesOf(view, volume).OfKind(copies.Live)) == 0,
 	})
 	for _, step := range next {
 		if err := t.planCopy(ctx, view, p, volume, c, step.slots); err != nil {
@@ -245,6 +246,9 @@ func (p *setPlan) addNotes(view *store.View) {
 				p.Notes = append(p.Notes, fmt.Sprintf("%s has newer data in %s", name, newer.Describe()))
 			}
 		}
+		if deleted, found := deletedAfter(p.lists[c.Volume], c); found && c.Kind == copies.Backup && p.request.From == "" {
+			p.Notes = append(p.Notes, fmt.Sprintf("%s had newer data when it was deleted; to bring that back, run `gitswarm volume restore %[1]s %s`", name, deleted.ID))
+		}
 	}
 	if p.request.From == "" {
 		return
@@ -255,4 +259,13 @@ func (p *setPlan) addNotes(view *store.View) {
 			p.data.skip(view.VolumeName(v.ID).Shown(), fmt.Sprintf("stack %s has no volume with that name", p.request.Stack))
 		}
 	}
+}
+
+// deletedAfter returns the newest data that continues a backup and was set aside, if the volume has since started empty.
+func deletedAfter(list copies.List, backup copies.Copy) (copies.Copy, bool) {
+	same := list.Where(func(c copies.Copy) bool { return c.Stamp.UID == backup.Stamp.UID })
+	if len(same.OfKind(copies.Live)) > 0 {
+		return copies.Copy{}, false
+	}
+	return same.NewerThan(backup).OfKind(copies.Aside).Usable().Newest()
 }

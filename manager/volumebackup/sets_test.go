@@ -4,12 +4,14 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -292,4 +294,28 @@ func TestRestoreOnlyWarnsIfTheApplicationWaitsForAnotherLostVolume(t *testing.T)
 		c.want("problem", r.Problem, "")
 		c.wantError(fmt.Errorf("%s", r.Staging.Warning), "volume shop/uploads has lost its data")
 	})
+}
+
+func TestStackRestoreNamesDeletedDataThatIsNewerThanItsBackup(t *testing.T) {
+	inShop(t, dumps(), func(c shop) {
+		at := func(kind copies.Kind, id, uid string, second int64) copies.Copy {
+			return copies.Copy{Volume: "shop/data", Kind: kind, ID: id, Stamp: swarm.VolumeStamp{UID: uid}, Taken: time.Unix(second, 0), Reachable: true}
+		}
+		notes := func(liveUID string) []string {
+			list := copies.List{at(copies.Live, "live", liveUID, 3), at(copies.Aside, "deleted", "a", 2), at(copies.Backup, "1", "a", 1)}
+			p := setPlan{lists: map[swarm.VolumeID]copies.List{"shop/data": list}, chosen: list[2:]}
+			p.addNotes(c.Store.View())
+			return p.Notes
+		}
+		c.want("notes if the data lives on", len(notes("a")), 0)
+		c.want("notes after an empty start", fmt.Sprint(notes("b")),
+			"[shop/data had newer data when it was deleted; to bring that back, run `gitswarm volume restore shop/data deleted`]")
+	})
+}
+
+func TestRestoreOfAStackThatWaitsForItsFirstDeploymentSaysSo(t *testing.T) {
+	d := stackData{record: swarm.StackRecord{Name: "shop"}}
+	if err := d.errNothing(); !strings.Contains(err.Error(), "gitswarm status shop") {
+		t.Errorf("got %q, want the command that shows why", err)
+	}
 }

@@ -79,6 +79,9 @@ func (d *stackData) skips(name string) bool {
 
 // errNothing returns the error for a stack whose data is all skipped.
 func (d *stackData) errNothing() error {
+	if d.record.Accepted.Content == "" {
+		return fmt.Errorf("it has not been deployed yet; `gitswarm status %s` shows what it waits for", d.record.Name)
+	}
 	text := "it has no volume that can be covered"
 	for _, s := range d.skipped {
 		text += fmt.Sprintf("\nskipped %s: %s", s.Name, s.Reason)

@@ -226,7 +226,11 @@ func showStackPlan(w io.Writer, verb string, plan control.StackRestore, now time
 	for _, note := range plan.Notes {
 		fmt.Fprintln(w, "warning:", note)
 	}
-	fmt.Fprintf(w, "the restore stops stack %s, and sets its current data aside for a day\n", plan.Stack)
+	fmt.Fprintf(w, "the restore stops stack %s%s\n", plan.Stack, cli.Pick(replacesData(plan), ", and sets its current data aside for a day", ""))
+}
+
+func replacesData(plan control.StackRestore) bool {
+	return slices.ContainsFunc(plan.Volumes, func(v control.RestoredVolume) bool { return !v.New })
 }
 
 // awaitStackRestore polls until all restores of a set have ended, and returns them. It prints each step to stderr.
@@ -289,5 +293,8 @@ func undoCondition(ctx context.Context, a *cli.App, plan control.StackRestore) s
 }
 
 func stackUndoAdvice(plan control.StackRestore) string {
+	if !replacesData(plan) {
+		return "the volumes that are restored had no data, so there is nothing to undo"
+	}
 	return fmt.Sprintf("to bring the previous data back within a day, run `gitswarm volume restore %s %s`", plan.Stack, plan.ID)
 }

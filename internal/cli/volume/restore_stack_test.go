@@ -1,9 +1,11 @@
 package volume
 
 import (
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/status"
 )
 
@@ -26,5 +28,16 @@ func TestUndoOfAStackNoticesDataThatWasReplacedLater(t *testing.T) {
 		if got := replacedSince(restore, []status.VolumeCopy{live, test.other}) >= 0; got != test.want {
 			t.Errorf("%s: got %t, want %t", name, got, test.want)
 		}
+	}
+}
+
+func TestUndoIsOfferedOnlyIfTheStackHadData(t *testing.T) {
+	plan := control.StackRestore{Stack: "shop", ID: "1", Volumes: []control.RestoredVolume{{New: true}}}
+	if got := stackUndoAdvice(plan); strings.Contains(got, "gitswarm") {
+		t.Errorf("without earlier data, the advice is %q", got)
+	}
+	plan.Volumes = append(plan.Volumes, control.RestoredVolume{})
+	if got := stackUndoAdvice(plan); !strings.Contains(got, "gitswarm volume restore shop 1") {
+		t.Errorf("with earlier data, the advice is %q", got)
 	}
 }
