@@ -177,8 +177,10 @@ func (l Claims) Observe(uses []Use, writes func(Claim) bool) (update Update) {
 			continue
 		}
 		// A node starts a task with another DataNode only if it has the files, so the directory is shared,
-		// unless someone has copied them there.
-		failedOver := func(c Claim) bool { return c.Node == use.Task.DataNode && c.Node != next.Node && !next.Local }
+		// unless someone has copied them there or given them up.
+		failedOver := func(c Claim) bool {
+			return c.Node == use.Task.DataNode && c.Node != next.Node && !next.Local && !c.Local && !c.Released
+		}
 		update.Drop = append(update.Drop, recorded[use.key()].Where(failedOver)...)
 		for _, former := range l.Where(func(c Claim) bool { return c.Directory() == next.Directory() && c.Service != next.Service }) {
 			if former.Since.Before(next.Since) && !former.TakenOver && !writes(former) {

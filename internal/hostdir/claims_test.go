@@ -131,3 +131,12 @@ func TestFilesThatARenamedServiceLeftBehindAreOutdated(t *testing.T) {
 		t.Errorf("the files on n1 count as a shared mount: %+v", c.claims)
 	}
 }
+
+func TestAbandonedFilesStayOutdatedAfterATaskThatWaitedForThem(t *testing.T) {
+	c := &cluster{T: t}
+	c.start("shop/db", "n1", "", true)
+	c.claims[0].Released, c.claims[0].Abandoned = true, time.Unix(15, 0)
+	if c.start("shop/db", "n2", "n1", true); len(c.claims.Outdated("n2")) != 1 {
+		t.Errorf("the files on n1 count as a shared mount: %+v", c.claims)
+	}
+}

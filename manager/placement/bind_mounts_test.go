@@ -178,3 +178,36 @@ func TestFilesCopiedAfterARefusalAreNoSharedMount(t *testing.T) {
 		}
 	}
 }
+
+func TestWaitingTaskAvoidsOutdatedFilesOnlyWhileItsDataIsWanted(t *testing.T) {
+	mounts := []swarm.Mount{{Kind: swarm.MountBind, Source: "/srv/db", Target: "/data"}}
+	service := swarm.Service{Name: "db", Spec: "v1", Mode: swarm.Replicated, Replicas: 1, Task: swarm.TaskSpec{Mounts: mounts}}
+	stackView := reconciler.View{Record: swarm.StackRecord{Name: "shop"}, Accepted: &swarm.Stack{Services: []swarm.Service{service}}}
+	lost := swarm.Node{ID: "n2", State: swarm.NodeDown, Availability: swarm.NodeActive}
+	drained := lost
+	drained.Availability = swarm.NodeDrained
+	for name, giveUp := range map[string]store.Command{
+		"abandon": {AbandonDirectory: &hostdir.Directory{Node: "n2", Path: "/srv/db"}},
+		"drain":   {By: "ana", PutNode: &drained},
+	} {
+		d := newDepot(t)
+		d.propose(store.Command{PutNode: &swarm.Node{ID: "n1", State: swarm.NodeReady, Availability: swarm.NodeActive}})
+		d.propose(store.Command{PutNode: &lost})
+		d.accept("shop")
+		record, _ := d.store.View().Stack("shop")
+		decision := swarm.Decision{Stack: "shop", Version: record.Version}
+		d.propose(store.Command{Decide: &store.Decide{Decision: decision, HostDirectories: hostdir.Update{Put: hostdir.Claims{
+			{Node: "n1", Path: "/srv/db", Service: "shop/db", Slot: 1, Since: day(1), Served: true},
+			{Node: "n2", Path: "/srv/db", Service: "shop/db", Slot: 1, Since: day(2), Served: true, Local: true},
+		}}}})
+		constraints := func() []string {
+			return wantedOf(d.store.View(), stackView, swarm.Task{ID: "new", Service: "shop/db", Slot: 1, Spec: "v1", DataNode: "n2"}).Constraints
+		}
+		if got := constraints(); len(got) != 1 {
+			t.Fatalf("before the %s, the constraints are %q, want one that excludes n1", name, got)
+		}
+		if d.propose(giveUp); len(constraints()) > 0 {
+			t.Errorf("after the %s, the task still waits because of %q", name, constraints())
+		}
+	}
+}
