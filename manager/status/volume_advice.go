@@ -206,6 +206,8 @@ func (s Snapshot) restoreText(list copies.List, v swarm.KeptVolume, c copies.Cop
 		text = "Use " + s.describeCopy(c)
 	case followsReset(list, c):
 		text += " and was taken after the volume started empty"
+	case c.Stamp.UID != v.Stamp.UID && len(beforeReset(list, c)) > 0:
+		text += " and has only what was written after the volume started empty"
 	}
 	switch {
 	case c.Defect == copies.FailedDrill:

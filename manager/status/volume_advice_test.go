@@ -201,6 +201,17 @@ func TestBackupFromBeforeAnEmptyStartIsOfferedToo(t *testing.T) {
 	}
 }
 
+func TestDataOfAnEmptyStartThatWasUndoneIsMarked(t *testing.T) {
+	e := newEstate()
+	e.Volumes[0].Stamp = swarm.VolumeStamp{UID: "a", Created: noon.Add(-99 * time.Hour)}
+	e.backup(5 * time.Hour).Stamp = e.Volumes[0].Stamp
+	empty := swarm.AsideCopy{Volume: "shop/data", ID: "1", Since: noon.Add(-time.Hour), Stamp: swarm.VolumeStamp{UID: "b", Created: noon.Add(-2 * time.Hour)}}
+	e.Nodes[2].Description.Volumes = &swarm.VolumeReport{Aside: []swarm.AsideCopy{empty}}
+	if got := e.recoveryOptions(e.Volumes[0]); !strings.Contains(got[0].Text, "set aside") || !strings.Contains(got[0].Text, "started empty") {
+		t.Errorf("got %+v, want the data that was set aside with a warning", got)
+	}
+}
+
 func TestOnlyTheBestCopyOfALostVolumeIsNeeded(t *testing.T) {
 	e := newEstate()
 	e.backup(time.Hour)
