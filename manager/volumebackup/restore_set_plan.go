@@ -132,6 +132,10 @@ func (p *setPlan) choose(view *store.View, l layout, source swarm.VolumeID, list
 		}
 		return nil, skipError{errors.New("it was created after that backup")}
 	}
+	if source == l.id && list.Intact() && p.recoversFromNewerCopies() {
+		return nil, skipError{errors.New("its data is intact, and fits the copies of the lost volumes better than a backup; " +
+			"to set back every volume, pass the ID of a backup of the stack")}
+	}
 	slots := []swarm.SlotSet{""}
 	if len(l.wanted.List()) > 1 {
 		slots = nil
@@ -152,6 +156,19 @@ func (p *setPlan) choose(view *store.View, l layout, source swarm.VolumeID, list
 		}
 	}
 	return chosen, nil
+}
+
+// recoversFromNewerCopies reports whether the stack has lost volumes, and none of them has to return to a backup.
+func (p *setPlan) recoversFromNewerCopies() (recovers bool) {
+	for _, volume := range p.data.volumes {
+		if list := p.lists[volume]; len(list) > 0 && !list.Intact() {
+			if c, err := list.ForRestore(p.now); err != nil || c.Kind == copies.Backup {
+				return false
+			}
+			recovers = true
+		}
+	}
+	return recovers
 }
 
 // replacedCopies returns the data of a volume that the restores of a set have replaced.

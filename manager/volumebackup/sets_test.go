@@ -313,6 +313,24 @@ func TestStackRestoreNamesDeletedDataThatIsNewerThanItsBackup(t *testing.T) {
 	})
 }
 
+func TestStackRestoreKeepsIntactVolumesIfTheLostOnesHaveNewerCopiesThanABackup(t *testing.T) {
+	inShop(t, dumps(), func(c shop) {
+		at := func(kind copies.Kind, second int64) copies.Copy {
+			return copies.Copy{Kind: kind, ID: string(kind), Taken: time.Unix(second, 0), Reachable: true}
+		}
+		keepsData := func(uploads ...copies.Copy) bool {
+			data := copies.List{at(copies.Live, 3), at(copies.Backup, 1)}
+			p := setPlan{lists: map[swarm.VolumeID]copies.List{"shop/data": data, "shop/uploads": uploads}}
+			p.data.volumes = []swarm.VolumeID{"shop/data", "shop/uploads"}
+			_, err := p.choose(c.Store.View(), layout{id: "shop/data"}, "shop/data", data)
+			return err != nil && strings.Contains(err.Error(), "its data is intact")
+		}
+		c.want("with a standby copy", keepsData(at(copies.Standby, 2), at(copies.Backup, 1)), true)
+		c.want("with only a backup", keepsData(at(copies.Backup, 1)), false)
+		c.want("with nothing lost", keepsData(at(copies.Live, 3), at(copies.Standby, 2), at(copies.Backup, 1)), false)
+	})
+}
+
 func TestRestoreOfAStackThatWaitsForItsFirstDeploymentSaysSo(t *testing.T) {
 	d := stackData{record: swarm.StackRecord{Name: "shop"}}
 	if err := d.errNothing(); !strings.Contains(err.Error(), "gitswarm status shop") {

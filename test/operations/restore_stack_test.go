@@ -23,11 +23,20 @@ func (w *world) coveredVolumes(c *command) (volumes []string) {
 		runs := slices.ContainsFunc(w.of(c.target()), func(k container) bool { return k.volume == volume })
 		// A copy of another stack, or of an earlier time, may lack a volume.
 		required := runs && !c.has("--from") && c.namedCopy() == "" && !c.is("volume undo")
+		if strings.Contains(c.stderr, "skipping "+name+": its data is intact") && w.hasLostVolume(c.target()) {
+			required = false
+		}
 		if stackOf(name) == c.target() && (required || strings.Contains(c.stderr, "restoring "+name+" ")) {
 			volumes = append(volumes, volume)
 		}
 	}
 	return slices.Compact(volumes)
+}
+
+func (w *world) hasLostVolume(stack string) bool {
+	return slices.ContainsFunc(sortedKeys(w.data.histories), func(files string) bool {
+		return stackOf(w.data.nameOf(withoutSlot(files))) == stack && w.isLost(files)
+	})
 }
 
 // stackState is the rows of a stack's databases when it was backed up or restored as a whole.
