@@ -10,12 +10,19 @@ import (
 )
 
 // directoriesInUse reports whether a service has been healthy on its host directory. A database keeps
-// serving when another service makes its stack's first deployment fail.
+// serving when another service makes its stack's first deployment fail. A directory that the stack was to take over
+// counts too, because its former writer no longer looks after it.
 func (k Cluster) directoriesInUse(c Change) bool {
 	return slices.ContainsFunc(k.HostDirectories(), func(claim hostdir.Claim) bool {
+		uses := func(service swarm.Service) bool {
+			return len(hostdir.Claims{claim}.To(service.DataDirectories()...)) > 0
+		}
+		if stack := claim.Service.Stack(); stack != c.Stack && stack != c.Former {
+			isUsed := c.Running != nil && slices.ContainsFunc(c.Running.Services, uses)
+			return claim.Served && claim.HasData() && isUsed && !hostdir.Writes(k.Future().newest[stack], claim)
+		}
 		service, _ := c.Running.Service(claim.Service.Name())
-		isOwn := claim.Service.Stack() == c.Stack || claim.Service.Stack() == c.Former
-		return isOwn && claim.Served && len(hostdir.Claims{claim}.To(service.DataDirectories()...)) > 0
+		return claim.Served && uses(service)
 	})
 }
 
