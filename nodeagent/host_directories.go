@@ -1,6 +1,7 @@
 package nodeagent
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -24,6 +25,7 @@ type watchedMount struct {
 	hostwatch.Mount
 	target    string
 	bit       uint64 // of swarm.TaskStatus.EmptyMounts
+	data      bool   // it is one of the spec's DataDirectories
 	elsewhere bool   // its data is on another node, so the runtime rejects the task if it has no files
 }
 
@@ -37,7 +39,7 @@ func (w *worker) watchedMounts() (mounts []watchedMount) {
 			continue
 		}
 		abandoned, claimed := w.task.Startup.Claimed[m.Target]
-		isMount := func(other swarm.Mount) bool { return other.Target == m.Target }
+		isData := slices.ContainsFunc(w.spec.DataDirectories(w.task.DataPaths), func(other swarm.Mount) bool { return other.Target == m.Target })
 		mounts = append(mounts, watchedMount{
 			Mount: hostwatch.Mount{
 				Path: hostdir.Path(m), Task: w.id, Claimed: claimed, Abandoned: abandoned, Output: w.task.Job,
@@ -46,7 +48,7 @@ func (w *worker) watchedMounts() (mounts []watchedMount) {
 				Incomplete: w.seen.Incomplete != "" && w.spec.StorageOf(w.seen.Incomplete).Mount == &w.spec.Mounts[i],
 			},
 			target: m.Target, bit: hostdir.Bit(w.spec, m.Target),
-			elsewhere: w.task.NeedsFiles && slices.ContainsFunc(w.spec.DataDirectories(w.task.DataPaths), isMount),
+			data: isData, elsewhere: w.task.NeedsFiles && isData,
 		})
 	}
 	return mounts
@@ -67,7 +69,8 @@ func (w *worker) awaitHostDirectories(ctx context.Context) error {
 		}
 		if lost.target == "" {
 			w.noteEmptyStart(ctx)
-			return nil
+			w.noteDataChange(ctx)
+			return w.refuseOutdatedFiles(ctx)
 		}
 		if err := sleep.For(ctx, emptyDirectoryPoll); err != nil {
 			return err
@@ -124,6 +127,7 @@ func (w *worker) lostDirectory(ctx context.Context) watchedMount {
 func (w *worker) observeHostDirectories(ctx context.Context) (settled bool) {
 	w.observing.Lock()
 	defer w.observing.Unlock()
+	w.noteDataChange(ctx)
 	w.mu.Lock()
 	mounts, running := w.watchedMounts(), w.seen.Container != converge.Exited
 	w.mu.Unlock()
@@ -189,6 +193,6 @@ func (w *worker) withFinalFiles(ctx context.Context, status swarm.TaskStatus) sw
 	w.setAsideWritten()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	status.EmptyMounts = w.seen.EmptyMounts
+	status.EmptyMounts, status.DataChange = w.seen.EmptyMounts, cmp.Or(w.seen.DataChange, status.DataChange)
 	return status
 }

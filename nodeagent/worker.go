@@ -53,9 +53,12 @@ type worker struct {
 	starting bool               // its container may begin to write at any moment
 	database bool               // its image has the entrypoint of a database
 	watching bool               // its host directories are being observed
-	lease    time.Duration      // when its lease expires, by the runtime's lease clock
-	listed   bool               // as a backend, in the assignment of the last network pass
-	applied  networkInputs      // as the last network pass saw them
+
+	firstLooks map[string]int64 // the change time of each data directory when it was first read, by mount target
+
+	lease   time.Duration // when its lease expires, by the runtime's lease clock
+	listed  bool          // as a backend, in the assignment of the last network pass
+	applied networkInputs // as the last network pass saw them
 
 	kept    swarm.TaskStatus // on disk
 	unsaved *kept            // the newest status that could not be written, if any

@@ -83,6 +83,8 @@ type Startup struct {
 	// Claimed has the targets of the bind mounts whose host directories the cluster has a record of. The
 	// value is when a user last abandoned the files, in Unix nanoseconds, or 0. Runs have this field too.
 	Claimed map[string]int64 `cbor:"9,keyasint,omitempty" json:",omitempty"`
+	// DataChange is that of the task, if Task.DataNode is another node.
+	DataChange DirectoryChange `cbor:"10,keyasint,omitzero" json:",omitzero"`
 	// Protected is set if the service has file backups or a standby copy. The node then reports StrayData.
 	Protected bool `cbor:"5,keyasint,omitempty" json:",omitempty"`
 }

@@ -137,6 +137,8 @@ type Task struct {
 	// DataNode has the host directories that the replica wrote. Any other node starts the task only if
 	// it has files there too, as it does on a shared mount.
 	DataNode NodeID `cbor:"152,keyasint,omitempty" json:",omitempty"`
+	// DataChange is a change that was made there. A node that still has the replica's earlier files must have it too.
+	DataChange DirectoryChange `cbor:"376,keyasint,omitzero" json:",omitzero"`
 
 	// Lineage is the first of the replica's tasks whose anonymous volumes this task takes over.
 	// It is empty if the task starts with new ones.
@@ -259,8 +261,16 @@ type TaskStatus struct {
 	EmptyMounts uint64 `cbor:"366,keyasint,omitempty" json:",omitempty"`
 	// StartedEmpty has bit i set if that directory had no files when the container was created.
 	StartedEmpty uint64 `cbor:"367,keyasint,omitempty" json:",omitempty"`
+	// DataChange is the first change of a data directory that the node saw while the container ran.
+	DataChange DirectoryChange `cbor:"376,keyasint,omitzero" json:",omitzero"`
 
 	Stray StrayData `cbor:"361,keyasint,omitzero" json:",omitzero"` // reported only with Startup.Protected
+}
+
+// DirectoryChange is a change in the host directory of a bind mount.
+type DirectoryChange struct {
+	Target string `cbor:"1,keyasint,omitempty"` // of the mount
+	Time   int64  `cbor:"2,keyasint,omitempty"` // as the file system has recorded it, in Unix nanoseconds
 }
 
 // Cause says who is to blame for a failure. What the content caused is

@@ -30,6 +30,10 @@ type Claim struct {
 
 	// Local is set if the directory had no files while the replica had some on another node, so it is no shared mount.
 	Local bool `cbor:"11,keyasint,omitempty"`
+
+	// Changed is the time of the latest swarm.TaskStatus.DataChange in the directory. A shared mount shows
+	// it on every node, and files that the replica left behind do not.
+	Changed int64 `cbor:"12,keyasint,omitempty"`
 }
 
 // Key identifies a claim. The keys of a stack's claims begin with its name and a slash.
@@ -108,6 +112,18 @@ func (l Claims) Outdated(home swarm.NodeID) Claims {
 	})
 }
 
+// LastChange returns the latest recorded change of a service's data directories on a node.
+func (l Claims) LastChange(service *swarm.Service, node swarm.NodeID) (last swarm.DirectoryChange) {
+	for _, m := range service.DataDirectories() {
+		for _, c := range l.To(m) {
+			if c.Node == node && c.HasData() && c.Changed > last.Time {
+				last = swarm.DirectoryChange{Target: m.Target, Time: c.Changed}
+			}
+		}
+	}
+	return last
+}
+
 // Writes reports whether the claim's service writes its directory in a revision of its stack, which may be nil.
 func Writes(stack *swarm.Stack, c Claim) bool {
 	service, _ := stack.Service(c.Service.Name())
@@ -140,6 +156,8 @@ type Use struct {
 
 	StartedEmpty bool // the directory had no files before the task's container
 	Refused      bool // the node has rejected an earlier task of the replica, because the files were only on its DataNode
+
+	Changed int64 // see Claim.Changed
 }
 
 type replicaPath struct {
@@ -153,6 +171,7 @@ func (u Use) claim() Claim {
 	t := u.Task
 	return Claim{
 		Node: t.Node, Path: u.Path, Service: t.Service, Slot: t.Slot, Since: t.Created, Served: !t.Status.Healthy.IsZero(), Empty: u.Empty,
+		Changed: u.Changed,
 	}
 }
 
@@ -234,6 +253,7 @@ func (l Claims) after(use Use, own Claims, writes func(Claim) bool) (next Claim,
 	}
 	renewed := old
 	renewed.Served, renewed.Empty, renewed.Local = old.Served || next.Served, old.Empty && next.Empty, old.Local || next.Local
+	renewed.Changed = cmp.Or(next.Changed, old.Changed)
 	ranElsewhere := func(c Claim) bool { return c.Since.After(old.Since) && c.Since.Before(next.Since) }
 	returned := old.TakenOver && next.Since.After(old.Since) && use.Running || slices.ContainsFunc(own, ranElsewhere)
 	if next.Served && returned {

@@ -108,6 +108,9 @@ func newStackParts(view cluster, stack swarm.StackName, facts func(swarm.Digest)
 		}
 		told.TakesPorts, told.GivesPorts = record.TakesPorts(), record.GivesPorts()
 		told.LogOwner, told.Startup.Generation = record.LogOwner(), task.Generation
+		if told.NeedsFiles {
+			told.Startup.DataChange = task.DataChange
+		}
 		s.tasks[task.Node] = append(s.tasks[task.Node], told)
 		if task.Desired == swarm.DesiredDrain && task.Status.State.Live() && !task.Status.Drained {
 			s.draining = append(s.draining, task.ID)

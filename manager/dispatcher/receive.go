@@ -177,13 +177,14 @@ func sanitized(s swarm.TaskStatus) swarm.TaskStatus {
 		s.Cause = ""
 	}
 	s.Stray.Path = strings.ToValidUTF8(shorten.Prefix(s.Stray.Path, maxMessage), "?")
+	s.DataChange.Target = strings.ToValidUTF8(shorten.Prefix(s.DataChange.Target, maxMessage), "?")
 	return swarm.TaskStatus{
 		State: s.State, Exit: s.Exit, Message: strings.ToValidUTF8(shorten.Prefix(s.Message, maxMessage), "?"),
 		Cause: s.Cause, Pulled: s.Pulled, OOM: s.OOM, OOMKills: s.OOMKills, Reloads: s.Reloads, Unready: s.Unready,
 		Output: strings.ToValidUTF8(s.Output[:min(len(s.Output), swarm.MaxPreStartOutput)], "?"),
 
 		MissingDirectory: strings.ToValidUTF8(shorten.Prefix(s.MissingDirectory, maxMessage), "?"), EmptyMounts: s.EmptyMounts,
-		StartedEmpty: s.StartedEmpty,
+		StartedEmpty: s.StartedEmpty, DataChange: s.DataChange,
 
 		Incomplete: strings.ToValidUTF8(shorten.Prefix(s.Incomplete, maxMessage), "?"), Stray: s.Stray,
 	}
@@ -195,7 +196,7 @@ func isNews(known, report swarm.TaskStatus) bool {
 	if !known.State.Live() || report.State < known.State || report.State > swarm.TaskRejected {
 		return false
 	}
-	if report.MissingDirectory != known.MissingDirectory || report.EmptyMounts != known.EmptyMounts {
+	if report.MissingDirectory != known.MissingDirectory || report.EmptyMounts != known.EmptyMounts || report.DataChange != known.DataChange {
 		return true
 	}
 	return report.State > known.State || report.Message != known.Message || report.Unready != known.Unready ||

@@ -97,7 +97,7 @@ func (d *Dispatcher) withDepths(ctx context.Context, view *store.View, stack swa
 				service = former
 			}
 			if !task.Run && !task.Job {
-				service.startup.Generation = task.Startup.Generation
+				service.startup.Generation, service.startup.DataChange = task.Startup.Generation, task.Startup.DataChange
 				task.Startup = service.startup
 			}
 			task.Startup.Claimed = claims.on(node, service.hostDirs)

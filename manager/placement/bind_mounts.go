@@ -88,7 +88,7 @@ func (d directories) dataNode(view *store.View, service swarm.Service, slot int)
 	return home.ID
 }
 
-// setDataNodes fills in the DataNode of new tasks. It counts the claims that the same decision records.
+// setDataNodes fills in the DataNode and DataChange of new tasks. It counts the claims that the same decision records.
 func (p *Placer) setDataNodes(view *store.View, stackView reconciler.View, created []swarm.Task) {
 	current := sync.OnceValue(func() directories {
 		d := p.directories(view, stackView)
@@ -98,6 +98,7 @@ func (p *Placer) setDataNodes(view *store.View, stackView reconciler.View, creat
 	for i, task := range created {
 		if service, _ := ServiceOf(stackView, task); len(service.DataDirectories()) > 0 {
 			created[i].DataNode = current().dataNode(view, service, task.Slot)
+			created[i].DataChange = current().claims.LastChange(&service, created[i].DataNode)
 		}
 	}
 }

@@ -96,11 +96,15 @@ func usesBy(view *store.View, service *swarm.Service, mounts []swarm.Mount, task
 		running := hostdir.Runs(task) && node.State != swarm.NodeDown
 		for _, m := range mounts {
 			bit := hostdir.Bit(&service.Task, m.Target)
-			uses = append(uses, hostdir.Use{
+			use := hostdir.Use{
 				Task: task, Path: hostdir.Path(m), Running: running,
 				Empty: task.Status.EmptyMounts&bit != 0, StartedEmpty: task.Status.StartedEmpty&bit != 0,
 				Refused: wasRefused(tasks, task, bit),
-			})
+			}
+			if task.Status.DataChange.Target == m.Target {
+				use.Changed = task.Status.DataChange.Time
+			}
+			uses = append(uses, use)
 		}
 	}
 	return uses

@@ -83,8 +83,8 @@ func (c Command) spares(field string) bool {
 	case fieldOf[swarm.Rollout]("Restarts"), fieldOf[AcceptStack]("Inputs"), fieldOf[swarm.SourceStatus]("PassedOver"),
 		fieldOf[swarm.SourceStatus]("Overtaken"), fieldOf[swarm.Outbox]("Leaving"), fieldOf[swarm.Task]("Exclusive"):
 		return true
-	case fieldOf[swarm.Task]("DataPaths"), fieldOf[swarm.Task]("DataNode"): // these checks begin once all managers are upgraded
-		return true
+	case fieldOf[swarm.Task]("DataPaths"), fieldOf[swarm.Task]("DataNode"), fieldOf[swarm.Task]("DataChange"):
+		return true // these checks begin once all managers are upgraded
 	case fieldOf[swarm.Task]("Lineage"), fieldOf[swarm.Task]("ExclusiveLineage"), fieldOf[swarm.Desire]("Lineage"):
 		return true // under an older leader, a replica's next task starts with new anonymous volumes
 	case fieldOf[swarm.Task]("Restarts"), fieldOf[swarm.TaskStatus]("LastOOMKill"): // they are only shown

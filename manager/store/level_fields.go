@@ -404,6 +404,8 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.TaskStatus]("MissingDirectory"): swarm.ChangeLevel,
 		fieldOf[swarm.TaskStatus]("EmptyMounts"):      swarm.ChangeLevel,
 		fieldOf[swarm.TaskStatus]("StartedEmpty"):     swarm.ChangeLevel,
+		fieldOf[swarm.TaskStatus]("DataChange"):       swarm.ChangeLevel,
+		fieldOf[swarm.Task]("DataChange"):             swarm.ChangeLevel,
 		fieldOf[Decide]("HostDirectories"):            swarm.ChangeLevel,
 		fieldOf[Command]("AbandonDirectory"):          swarm.ChangeLevel,
 		fieldOf[row]("HostDirectory"):                 swarm.ChangeLevel,

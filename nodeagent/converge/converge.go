@@ -63,6 +63,8 @@ type Observed struct {
 	EmptyMounts      uint64 // likewise
 	StartedEmpty     uint64 // likewise
 
+	DataChange swarm.DirectoryChange // likewise
+
 	Stray *swarm.StrayData // nil while the last report stands
 }
 

@@ -23,6 +23,7 @@ func Status(want *swarm.AssignedTask, seen Observed) swarm.TaskStatus {
 		status.Incomplete = seen.Incomplete
 	}
 	status.StartedEmpty = cmp.Or(seen.StartedEmpty, seen.Last.StartedEmpty)
+	status.DataChange = cmp.Or(seen.DataChange, seen.Last.DataChange)
 	if status.EmptyMounts = seen.EmptyMounts; status.State == swarm.TaskPreparing && seen.MissingDirectory != "" {
 		status.MissingDirectory, status.Message = seen.MissingDirectory, seen.Awaits
 	}

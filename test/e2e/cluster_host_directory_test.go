@@ -40,3 +40,37 @@ func TestReplicaWithAHostDirectoryNeverStartsOnAnEmptyOne(t *testing.T) {
 	must(t, home.StartDaemon(t.Context()))
 	c.expectExactly(1, "one replica runs", c.Hosts...)
 }
+
+func TestReplicaDoesNotReturnToAHostDirectoryThatWasCopiedAway(t *testing.T) {
+	c := calm(t)
+	on := func(h *lab.Host, command ...string) {
+		t.Helper()
+		_, err := h.Exec(t.Context(), command...)
+		must(t, err)
+	}
+	for _, h := range c.Hosts { // each host gets a copy of its own
+		on(h, "sh", "-c", "mount -t tmpfs tmpfs /mnt && mkdir /mnt/copied && echo old > /mnt/copied/rows")
+		defer h.Exec(t.Context(), "umount", "--lazy", "/mnt") //nolint:errcheck // the mount ends with the host anyway
+	}
+	c.deploy(1, "    volumes: [/mnt/copied:/data]\n", "      placement: {constraints: [node.role == worker]}\n")
+	holder := func() *lab.Host {
+		return c.Hosts[slices.IndexFunc(c.Hosts, func(h *lab.Host) bool { return len(running(t, h)) > 0 })]
+	}
+	old := holder()
+	c.on(c.leader(), 0, "node", "drain", old.Name, "--yes")
+	c.expectExactly(1, "the replica moves to the other worker", c.others(old)...)
+	c.on(c.leader(), 0, "node", "activate", old.Name)
+	home := holder()
+	on(home, "sh", "-c", "echo new > /mnt/copied/rows")
+	c.on(c.leader(), 0, "restart", "shop/web", "--wait") // a node looks at the files when a container ends
+
+	home.Kill()
+	c.untilPrints(c.leader(), "/mnt/copied has outdated files", "ps", "--all", "shop")
+	if returned := running(t, old); len(returned) > 0 {
+		t.Fatalf("%v runs on the outdated files", returned)
+	}
+	on(old, "touch", "/mnt/copied")
+	c.expectExactly(1, "the replica starts on files that a user has accepted", old)
+	must(t, home.StartDaemon(t.Context()))
+	c.expectExactly(1, "one replica runs", c.Hosts...)
+}

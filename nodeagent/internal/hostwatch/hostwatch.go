@@ -66,6 +66,7 @@ func (e entry) lost(now sight, m Mount) bool {
 type Record struct {
 	file  string
 	looks singleflight.Group
+	walks singleflight.Group
 
 	mu      sync.Mutex
 	entries map[string]entry // by path; nil until it is loaded

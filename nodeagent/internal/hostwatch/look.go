@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sync/singleflight"
 	"golang.org/x/sys/unix"
 )
 
@@ -40,15 +41,19 @@ type sight struct {
 	disposable bool // the path is such an entry itself
 }
 
-// look reports false if the path could not be read in time. A read that hangs is not repeated.
 func (r *Record) look(ctx context.Context, path string) (sight, bool) {
+	return inTime(ctx, &r.looks, path, lookAt)
+}
+
+// inTime reports false if the path could not be read in time. A read that hangs is not repeated.
+func inTime[T any](ctx context.Context, reads *singleflight.Group, path string, read func(string) (T, error)) (none T, ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
 	defer cancel()
 	select {
-	case result := <-r.looks.DoChan(path, func() (any, error) { return lookAt(filepath.Clean(path)) }):
-		return result.Val.(sight), result.Err == nil
+	case result := <-reads.DoChan(path, func() (any, error) { return read(filepath.Clean(path)) }):
+		return result.Val.(T), result.Err == nil
 	case <-ctx.Done():
-		return sight{}, false
+		return none, false
 	}
 }
 
