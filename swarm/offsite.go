@@ -1,9 +1,6 @@
 package swarm
 
-import (
-	"cmp"
-	"time"
-)
+import "time"
 
 // NoBackupTarget is the BackupPolicy.Target that keeps backups inside the cluster.
 const NoBackupTarget = "none"
@@ -23,17 +20,8 @@ type BackupTarget struct {
 
 	PulledImages bool `cbor:"20,keyasint,omitempty" json:",omitempty"` // it also keeps the images that come from registries
 
-	// Listed is when the cluster first read all of its backups in the current epoch; see Cluster.Knows.
-	// Older releases did not record it, and read them when the target was created.
-	Listed   time.Time `cbor:"27,keyasint,omitzero" json:"-"`
-	Unlisted bool      `cbor:"28,keyasint,omitempty" json:"-"` // it was added or reconnected, and not read since
-}
-
-// Knows reports whether the cluster has a record of every backup on a target, without reading it again.
-// That is so if no other cluster writes to it, and it was listed since it was added and since the cluster was restored.
-func (c Cluster) Knows(target BackupTarget) bool {
-	listed := cmp.Or(target.Listed, target.Created)
-	return !target.ReadOnly && !target.Unlisted && !listed.Before(c.Epoch.Began())
+	// Unlisted is set if the target was added or reconnected, or the cluster restored, since its backups were last read.
+	Unlisted bool `cbor:"28,keyasint,omitempty" json:"-"`
 }
 
 // Bucket says where a backup target is and how to connect to it.

@@ -93,7 +93,7 @@ type ImportBackups struct {
 	Backups []swarm.Backup `cbor:"2,keyasint,omitempty"`
 	Node    swarm.NodeID   `cbor:"3,keyasint,omitempty"` // instead of Target
 
-	Complete bool `cbor:"7,keyasint,omitempty"` // all backups on Target are now recorded; see swarm.BackupTarget.Listed
+	Complete bool `cbor:"7,keyasint,omitempty"` // all backups on Target are now recorded; see swarm.BackupTarget.Unlisted
 }
 
 func (ch *change) importBackups(found ImportBackups) error {
@@ -103,7 +103,7 @@ func (ch *change) importBackups(found ImportBackups) error {
 	} else if target, ok := get[swarm.BackupTarget](ch.txn, tableBackupTargets, found.Target); !ok {
 		return fmt.Errorf("import backups from target %q: %w", found.Target, ErrNotFound)
 	} else if found.Complete {
-		target.Listed, target.Unlisted = ch.now, false
+		target.Unlisted = false
 		put(ch.txn, tableBackupTargets, target)
 	}
 	imported := 0

@@ -38,3 +38,11 @@ func TestOnlyARestoreSupersedesARestoredCopy(t *testing.T) {
 		}
 	}
 }
+
+func TestARecoveredClusterHasToListItsBackupTargetsAgain(t *testing.T) {
+	l := newLog(t)
+	l.do(Command{PutBackupTarget: &swarm.BackupTarget{Name: "s3"}})
+	if target, _ := afresh(l.db, "n1", l.view().Now(), fromBackup).BackupTarget("s3"); !target.Unlisted {
+		t.Errorf("got %+v, want it unlisted", target)
+	}
+}

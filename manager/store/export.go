@@ -119,6 +119,10 @@ func afresh(db *memdb.MemDB, node swarm.NodeID, now time.Time, how startMode) *V
 		}
 		put(txn, tableNodes, other)
 	}
+	for _, target := range list[swarm.BackupTarget](txn, tableBackupTargets, byID) {
+		target.Unlisted = true // it may have backups that were taken after the state
+		put(txn, tableBackupTargets, target)
+	}
 	if cluster, known := get[swarm.Cluster](txn, tableCluster, tableCluster); known {
 		if how == fromBackup || cluster.SupersededBy == "" {
 			began := ch.now

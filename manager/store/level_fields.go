@@ -425,7 +425,6 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[AmendBackup]("Second"):          swarm.ChangeLevel,
 		fieldOf[AmendBackup]("Size"):            swarm.ChangeLevel,
 		fieldOf[AmendBackup]("Tree"):            swarm.ChangeLevel,
-		fieldOf[swarm.BackupTarget]("Listed"):   swarm.ChangeLevel,
 		fieldOf[swarm.BackupTarget]("Unlisted"): swarm.ChangeLevel,
 		fieldOf[ImportBackups]("Complete"):      swarm.ChangeLevel,
 

@@ -5,7 +5,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/copies"
@@ -154,9 +153,6 @@ func testUnreadableBucket(c *bucketCluster) {
 	c.must(c.choose(control.RestoreRequest{Volume: "shop/data"}))
 
 	target, _ := c.Store.View().BackupTarget("s3")
-	target.Listed = time.Time{} // as an older release stored it
-	c.do(store.Command{PutBackupTarget: &target})
-	c.must(c.choose(control.RestoreRequest{Volume: "shop/data"}))
 	target.Unlisted = true
 	c.do(store.Command{PutBackupTarget: &target})
 	c.wantError(c.choose(control.RestoreRequest{Volume: "shop/data"}), "may have a newer backup")

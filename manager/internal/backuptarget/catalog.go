@@ -47,7 +47,7 @@ func (t Targets) Import(ctx context.Context, name string, volumes ...swarm.Volum
 			err = c.reconcile(ctx, volume)
 		}
 	}
-	if cluster, _ := t.Store.View().Cluster(); err == nil && complete && !target.ReadOnly && !cluster.Knows(target) && t.Store.Speaks(swarm.ChangeLevel) {
+	if err == nil && complete && !target.ReadOnly && target.Unlisted && t.Store.Speaks(swarm.ChangeLevel) {
 		err = t.update(ctx, store.Command{ImportBackups: &store.ImportBackups{Target: name, Complete: true}})
 	}
 	if err == nil && c.unreadable != nil {

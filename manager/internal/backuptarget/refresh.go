@@ -33,8 +33,8 @@ func Describe(unread []Unread) string {
 
 // Unknown returns the targets that may have backups of which the cluster has no record.
 func Unknown(view *store.View) []swarm.BackupTarget {
-	cluster, _ := view.Cluster()
-	return slices.DeleteFunc(view.BackupTargets(), cluster.Knows)
+	// Another cluster writes to a read-only target.
+	return slices.DeleteFunc(view.BackupTargets(), func(t swarm.BackupTarget) bool { return !t.ReadOnly && !t.Unlisted })
 }
 
 // Refresh is Import for a decision that is waiting. It reads the targets concurrently, and only the
