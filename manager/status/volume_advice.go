@@ -73,6 +73,9 @@ func (s Snapshot) isMissed(v swarm.KeptVolume) bool {
 		}
 	}
 	r, users := s.usersOf(v.ID)
+	if accepted, _ := s.ContentOf(r.Accepted); accepted != nil && r.Rollout.Phase == swarm.PhaseWaiting { // it may add replicas
+		users = append(users, mounting(r.Name, accepted.Services, v.ID)...)
+	}
 	return slices.ContainsFunc(users, func(service swarm.Service) bool {
 		return !service.Mode.PerNode() && volumeslots.Wanted(r, service, s.Tasks[r.Name]).Overlaps(missing)
 	})
