@@ -159,7 +159,7 @@ func (a *agents) UnpackVolume(ctx context.Context, node swarm.NodeID, _ swarm.Vo
 	if err != nil {
 		return err
 	}
-	if string(files) != "tree:"+string(data) {
+	if files != swarm.UploadedFiles && string(files) != "tree:"+string(data) {
 		return fmt.Errorf("the archive does not match digest %q", files)
 	}
 	a.set(string(node), string(data))

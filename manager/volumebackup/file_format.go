@@ -8,11 +8,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"path"
+	"slices"
 
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/gitswarm/gitswarm/internal/copies"
+	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/internal/dbdump"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -27,6 +30,8 @@ const (
 	zstdMagic     = "\x28\xb5\x2f\xfd"
 	byteOrderMark = "\xef\xbb\xbf"
 )
+
+var errLacksReplica = errors.New("the archive has no data of")
 
 // fileFormat describes an uploaded file.
 type fileFormat struct {
@@ -91,10 +96,36 @@ func isVolumeArchive(head []byte) bool {
 	}
 }
 
+// checkReplicas reads an archive, and returns an error unless it has a directory of each of the replicas.
+// One without would start empty.
+func (f fileFormat) checkReplicas(archive io.Reader, directories map[int][]string) error {
+	plain, err := f.decode(archive)
+	if err != nil {
+		return fmt.Errorf("decompress the file: %w", err)
+	}
+	defer plain.Close()
+	missing := maps.Clone(directories)
+	for entries := tar.NewReader(plain); len(missing) > 0; {
+		entry, err := entries.Next()
+		if errors.Is(err, io.EOF) {
+			return fmt.Errorf("%w %s; pass --replica with the replica that it was taken from",
+				errLacksReplica, volumeslots.Describe(swarm.NewSlotSet(slices.Collect(maps.Keys(missing))...)))
+		} else if err != nil {
+			return incomplete(err)
+		}
+		if parent, name := path.Split(path.Clean(entry.Name)); parent == "_data/" {
+			maps.DeleteFunc(missing, func(_ int, names []string) bool { return slices.Contains(names, name) })
+		}
+	}
+	return nil
+}
+
 // A loader describes how a service loads a file.
 type loader struct {
 	builtIn swarm.DatabaseType // empty for an archive or a custom command
 	decoded bool               // the command needs the contents; any other gets the file as it is
+
+	directories map[int][]string // by slot, if the replicas that an archive replaces have their own
 }
 
 // loaderFor returns how a service loads the file, or an error if the file is of another kind than its
@@ -105,17 +136,17 @@ func (f fileFormat) loaderFor(s target) (loader, error) {
 	switch configured := s.spec.Backup != nil && swarm.NewVolumeID(s.service.Stack(), s.spec.Backup.Volume) == s.volume; {
 	case policy.Type != "":
 		if file.Type != "" && loads(policy.Type, file.Type) {
-			return loader{policy.Type, true}, f.checkLineEndings()
+			return loader{builtIn: policy.Type, decoded: true}, f.checkLineEndings()
 		}
 		wanted = fmt.Sprintf("a %s dump from `gitswarm backup download`", policy.Type)
 	case client != "": // it may exit with 0 on input that it does not understand
 		if file.Type != "" && loads(client, file.Type) || dbdump.IsScriptFor(client, f.head) {
-			return loader{file.Type, true}, f.checkLineEndings()
+			return loader{builtIn: file.Type, decoded: true}, f.checkLineEndings()
 		}
 		wanted = fmt.Sprintf("a %s SQL script for its restore command", client)
 	case policy.Dumps():
 		if file.Type != "" && file.Type != swarm.Redis { // Redis' header is the server's, so any command may have written it
-			return loader{file.Type, true}, f.checkLineEndings()
+			return loader{builtIn: file.Type, decoded: true}, f.checkLineEndings()
 		}
 		if !file.Files {
 			return loader{}, nil
@@ -124,7 +155,7 @@ func (f fileFormat) loaderFor(s target) (loader, error) {
 	case file.Files:
 		return loader{}, nil
 	case file.Type != "" && !configured:
-		return loader{file.Type, true}, f.checkLineEndings()
+		return loader{builtIn: file.Type, decoded: true}, f.checkLineEndings()
 	case !configured && dbdump.Detect(s.spec) != "":
 		wanted = "a dump or an archive from `gitswarm backup download`"
 	default:

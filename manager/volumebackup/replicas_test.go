@@ -285,3 +285,29 @@ func TestDownloadTakesTheNewestBackupAfterTheFirstReplicaIsLost(t *testing.T) {
 		c.want("download", string(data), "newer rows")
 	})
 }
+
+func TestFileNeedsAReplicaEvenIfTheOthersAreScaledAway(t *testing.T) {
+	inReplicated(t, archives(), bySlot, func(c replicated) {
+		c.deploy("shop", archives(), bySlot, func(s *swarm.Service) { s.Replicas = 0 })
+		c.crash(2)
+		c.crash(3)
+		file := strings.NewReader(archiveOf("./", "_data/", "_data/data-3/"))
+		_, err := c.BeginRestore(c.Context(), control.RestoreRequest{Volume: "shop/data", File: file}, "ana")
+		c.wantError(err, "pass --replica")
+	})
+}
+
+func TestArchiveOfAnotherReplicaIsRefused(t *testing.T) {
+	archive := archiveOf("./", "_data/", "_data/data-3/", "_data/data-3/data-1/")
+	inReplicated(t, archives(), bySlot, func(c replicated) {
+		c.beginRestore(control.RestoreRequest{File: strings.NewReader(archive), Slots: "1"})
+		c.advance(2 * time.Minute)
+		c.wantPhase(swarm.RestoreFailed, "the archive has no data of replica 1")
+		c.want("copies", c.copies(), "n1:1=rows 1, n2:2=rows 2, n3:3=rows 3")
+
+		c.beginRestore(control.RestoreRequest{File: strings.NewReader(archive), Slots: "3"})
+		c.advance(2 * time.Minute)
+		c.wantPhase(swarm.RestoreDone, "")
+		c.want("the volume has the archive", c.get("n3") == archive, true)
+	})
+}

@@ -46,6 +46,11 @@ func (m *Controller) restoreFile(ctx context.Context, request control.RestoreReq
 
 // sendFile writes a file in the form that its loader needs, and returns an error if it is incomplete.
 func sendFile(to io.Writer, file io.Reader, format fileFormat, load loader) error {
+	if load.directories != nil {
+		if err := format.checkReplicas(io.TeeReader(file, to), load.directories); err != nil {
+			return err
+		}
+	}
 	if load.decoded {
 		plain, err := format.decode(file)
 		if err != nil {
@@ -57,11 +62,15 @@ func sendFile(to io.Writer, file io.Reader, format fileFormat, load loader) erro
 	tail := lastLine{limit: dbdump.TailSize}
 	switch _, err := io.Copy(io.MultiWriter(to, &tail), file); {
 	case err != nil:
-		return fmt.Errorf("the upload was interrupted, or the file is truncated or corrupt: %w", err)
+		return incomplete(err)
 	case (load.decoded || format.compressor == "") && dbdump.Truncated(format.head, tail.tail):
 		return errors.New("the dump is truncated; download it again")
 	}
 	return nil
+}
+
+func incomplete(cause error) error {
+	return fmt.Errorf("the upload was interrupted, or the file is truncated or corrupt: %w", cause)
 }
 
 // planFile is planFrom for a file that identifyFile has described.
@@ -87,6 +96,12 @@ func (t *term) planFile(ctx context.Context, view *store.View, request control.R
 	if fillsOne := !file.Files && l.directories(job.Slots) != nil; len(job.next) > 0 || fillsOne && len(job.Slots.List()) > 1 {
 		return job, load, errors.New("its replicas have their own data, and a file does not say whose it has; pass --replica")
 	}
+	if file.Files && l.directories(job.Slots) != nil {
+		load.directories = map[int][]string{}
+		for _, slot := range job.Slots.List() {
+			load.directories[slot] = l.directories(swarm.NewSlotSet(slot))
+		}
+	}
 	return job, load, checkUpgraded(view, job.To)
 }
 
@@ -111,7 +126,8 @@ func (t *term) checkUploadArrived(ctx context.Context, job *restoreJob, task swa
 // receiveUpload stores all of the job's file on its node.
 func (t *term) receiveUpload(ctx context.Context, job *restoreJob) (err error) {
 	if job.backup.Files {
-		if err = t.Nodes.UnpackVolume(ctx, job.To, job.StagedVolume(), job.upload, swarm.UploadedFiles); err != nil {
+		err = t.Nodes.UnpackVolume(ctx, job.To, job.StagedVolume(), job.upload, swarm.UploadedFiles)
+		if err != nil && !errors.Is(err, errLacksReplica) {
 			err = fmt.Errorf("%w; if the archive is truncated or corrupt, download it again", err)
 		}
 		return err

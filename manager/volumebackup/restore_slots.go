@@ -78,8 +78,8 @@ func (t *term) planSteps(ctx context.Context, view *store.View, l layout, choose
 		}
 		held := volumeslots.OfBackup(asBackup(from), recordsOf(view, source))
 		switch {
-		case from.ID == copies.File:
-			held = slots
+		case from.ID == copies.File: // it may have the data of any replica, even one that is scaled away
+			held = cmp.Or(request.Slots, slots.With(volumeslots.Recorded(l.copies).List()...))
 		case source != l.id && l.wanted == "1" && !held.Has(1) && l.directories(held) == nil:
 			held = "1" // a copy of another stack's data, as in a staging stack
 		case request.Slots != "" && !held.Overlaps(request.Slots):
