@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/manager/internal/revive"
 	"github.com/gitswarm/gitswarm/manager/internal/state"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -124,11 +125,12 @@ func (c *Controller) prepareMove(ctx context.Context, move volumes.Move) error {
 func (c *Controller) displaceStandby(ctx context.Context, move volumes.Move) error {
 	view := c.store.View()
 	for _, id := range move.Volumes {
+		standby := copies.Of(id, view.DataState(id)).OfKind(copies.Standby)
 		for _, v := range view.CopiesOf(id) {
 			if !move.Synced || !v.Current() || v.Node == move.Node || v.Standby.Node != move.To {
 				continue
 			}
-			if state.IsLost(view, v.Node) && v.Standby.Usable() {
+			if state.IsLost(view, v.Node) && slices.ContainsFunc(standby, func(c copies.Copy) bool { return c.Record.Node == v.Node }) {
 				return fmt.Errorf("node %s has the standby copy of other data of volume %s, which is lost; see `gitswarm status`",
 					state.Hostname(view, move.To), view.VolumeName(id).Shown())
 			}
