@@ -68,7 +68,7 @@ func TestOnlyAnUnknownBucketHoldsANewVolumeWhileItCannotBeRead(t *testing.T) {
 	for name, listed := range map[string]bool{"never listed": false, "listed": true} {
 		t.Run(name, func(t *testing.T) {
 			s, _ := siteWithVolume(t, database("store"))
-			s.propose(store.Command{PutBackupTarget: &swarm.BackupTarget{Name: "s3"}}) // it has no credentials
+			s.propose(store.Command{PutBackupTarget: &swarm.BackupTarget{Name: "s3", Unlisted: true}}) // as if just added; it has no credentials
 			s.propose(store.Command{ImportBackups: &store.ImportBackups{Target: "s3", Complete: listed}})
 			s.push(map[string]string{"blog/compose.yaml": database("store")["shop/compose.yaml"]})
 			if !listed {
