@@ -109,7 +109,7 @@ func (w *world) isUnchanged(stack string) bool {
 func (w *world) checkProgress() {
 	stuck := func(st api.Stack) bool {
 		begun := w.isLeaving(st) || st.Rollout != nil && st.Rollout.Phase == "progressing"
-		waits := w.awaitsCanary(st.Name) || w.awaitsBlockedStack(st.Name) || st.Removing && w.gaveToCanary(st.Name)
+		waits := w.awaitsCanary(st.Name) || w.awaitsBlockedStack(st.Name) || w.awaitsWaitingCommit(st.Name) || st.Removing && w.gaveToCanary(st.Name)
 		return begun && st.Stopped == nil && st.Suspended == "" && !waits && !w.awaitsLostData(st)
 	}
 	moves := func() bool { return !slices.ContainsFunc(w.status.Stacks, stuck) }
@@ -154,6 +154,16 @@ func (w *world) awaitsBlockedStack(stack string) bool {
 		held := w.git.closed && problemKind(peer) == "held" || problemKind(peer) == "applied"
 		blocked := peer.Stopped != nil || peer.Suspended != "" || planOf(peer) != "" || held
 		return p.Subject == stack && blocked && w.quietly("status", stack, "--wait", "--timeout", "5s").exit == exitWaiting
+	})
+}
+
+// awaitsWaitingCommit reports whether status explains that a stack keeps a domain or port for another whose commit
+// waits, and --wait does not succeed. Such a commit may yet be accepted, so the move has no deadline.
+func (w *world) awaitsWaitingCommit(stack string) bool {
+	return slices.ContainsFunc(w.status.Problems, func(p api.Problem) bool {
+		_, rest, _ := strings.Cut(p.Text, "may be moving to stack ")
+		peer, _, _ := strings.Cut(rest, ",")
+		return p.Subject == stack && problemKind(w.stack(peer)) == "waiting" && w.quietly("status", stack, "--wait", "--timeout", "5s").exit != 0
 	})
 }
 
