@@ -1,6 +1,7 @@
 package operations
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -129,7 +130,8 @@ func (w *world) lacksSuccessor(service string) bool {
 // They can only move together.
 func (w *world) sharesWithWaitingMember(k container) bool {
 	st := w.git.deployed()[k.stack()]
-	volume := sharedVolume(st, st.services[strings.TrimPrefix(k.service(), k.stack()+"/")])
+	s := st.services[strings.TrimPrefix(k.service(), k.stack()+"/")]
+	volume := cmp.Or(sharedVolume(st, s), s["volume"])
 	return volume != "" && slices.ContainsFunc(w.of(k.stack()), func(member container) bool {
 		mounts := member.volume == w.data.onDisk(k.stack()+"/"+volume) || member.env["SHARED"] == volume
 		return member.node == k.node && mounts && w.lacksMember(member.group())
