@@ -35,6 +35,7 @@ func startsContainers(w *world, c *command) string {
 	} else if w.applies("start", w.skipInOutage(), w.skipUnlessPlaceable(),
 		skipIf(w.before.stack(c.stack()).Stopped == nil, "the stack was not stopped"),
 		skipIf(w.inCanary(st.Name), "a canary waits for its promotion"),
+		skipIf(w.lacksData(st.Name), "data was on a removed node"),
 		skipIf(!c.has("--wait") && !w.stoppedHealthy[st.Name], "the stack was unhealthy when it was stopped"),
 	) && !w.eventually(runs) {
 		w.fail("start", "%s was started, but %s", st.Name, missing)
