@@ -76,7 +76,8 @@ func stillFailing(view *store.View, result changelog.Change) swarm.StackName {
 	failing := func(v swarm.Verification) bool { return !v.FailingSince.IsZero() }
 	for _, part := range result.Parts {
 		stack, _ := view.Stack(part.Stack)
-		deployed := stack.Rollout.ID == part.Rollout && stack.Rollout.Phase == swarm.PhaseHealthy
+		alreadyRan := part.State.Cause == changelog.Unchanged && stack.Rollout.To.Content == part.To.Content
+		deployed := (stack.Rollout.ID == part.Rollout || alreadyRan) && stack.Rollout.Phase == swarm.PhaseHealthy
 		if deployed && slices.ContainsFunc(stack.Rollout.Verifications, failing) {
 			return part.Stack
 		}
