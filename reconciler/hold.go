@@ -40,11 +40,24 @@ func (s *step) holdServices(services []*service) {
 // does not change starts without the rollout.
 func (s *changes) tendWhileWaiting(st *replica) {
 	sv, own := st.service, s.own(st)
+	if s.isBarredWriter(st, own) {
+		own = target{}
+	}
 	if added := own.def == nil && s.scaled(sv); added && !sv.changed() && !sv.ends {
 		s.tend(st, target{def: sv.from, generation: sv.generation, byOperator: true}, true)
 		return
 	}
 	s.tend(st, own, false)
+}
+
+// isBarredWriter reports whether a replica's last task is a stopped writer of an unproven revision, while the
+// rollout waits for another stack's writer. After a rollback, that stack may have the data again.
+func (s *comparison) isBarredWriter(st *replica, own target) bool {
+	if !s.view.Barred || own.def == nil {
+		return false
+	}
+	t, healthy := s.current(st), st.service.from
+	return t.Exclusive && t.asked() && (healthy == nil || own.def.Spec != healthy.Spec)
 }
 
 func (s *changes) discardExtra(sv *service) {
