@@ -79,11 +79,15 @@ func oldest(copies []swarm.KeptVolume) []swarm.KeptVolume {
 }
 
 // idleCopies returns the copies on whose nodes a new replica would start on the data of a replica that does
-// not run. Lower slots do not count, because they are filled first.
-func idleCopies(stackView reconciler.View, task swarm.Task, kept []swarm.KeptVolume) []swarm.KeptVolume {
+// not run. Lower slots are filled first, so they count only if each replica needs its own node: one of them may
+// be stopped, as for a backup.
+func idleCopies(stackView reconciler.View, task swarm.Task, kept []swarm.KeptVolume, ownNode bool) []swarm.KeptVolume {
 	return slices.DeleteFunc(slices.Clone(kept), func(v swarm.KeptVolume) bool {
-		inUse := func(t swarm.Task) bool { return t.Service == task.Service && t.Node == v.Node && t.Status.State.Live() }
-		return v.Slots == "" || v.Slots.First() <= task.Slot || slices.ContainsFunc(stackView.Tasks, inUse)
+		inUse := func(t swarm.Task) bool {
+			leaves := ownNode && t.Desired > swarm.DesiredRun // the scheduler no longer counts it
+			return t.Service == task.Service && t.Node == v.Node && t.Status.State.Live() && !leaves
+		}
+		return v.Slots == "" || v.Slots.First() <= task.Slot && !ownNode || slices.ContainsFunc(stackView.Tasks, inUse)
 	})
 }
 

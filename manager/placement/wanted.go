@@ -55,7 +55,7 @@ func wantedBy(view *store.View, stackView reconciler.View, service swarm.Service
 			w.Volumes = append(w.Volumes, swarm.KeptVolume{ID: id, Node: node})
 		} else {
 			w.NewVolumes = append(w.NewVolumes, id)
-			avoidIdleCopies(&w, view, stackView, service, id, kept, idleCopies(stackView, task, kept))
+			avoidIdleCopies(&w, view, stackView, service, id, kept, idleCopies(stackView, task, kept, needsOwnNode(&w, service, id)))
 			awaitNodeOfMember(&w, view, stackView, service, id, kept)
 		}
 	}
