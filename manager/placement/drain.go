@@ -34,11 +34,12 @@ func (p *Placer) MustStop(view *store.View, node swarm.NodeID, read func(swarm.S
 			stacks[name] = stackView
 			leftovers = append(leftovers, reconciler.Leftovers(stackView, p.store.Now())...)
 		}
-		if slices.Contains(leftovers, task.ID) {
+		service, found := restartsAs(stackView, task)
+		neverHealthy := !found && task.Run == nil && stackView.Record.Rollout.Phase == swarm.PhaseFailed
+		if neverHealthy || slices.Contains(leftovers, task.ID) {
 			stops = append(stops, fmt.Sprintf("%s/%s: it will not be restarted because the newer revision of this replica failed", name, swarm.SlotName(task.Service.Name(), task.Slot)))
 			continue
 		}
-		service, found := restartsAs(stackView, task)
 		if !found || service.Mode.PerNode() {
 			continue
 		}
