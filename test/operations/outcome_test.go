@@ -137,7 +137,11 @@ func (w *world) checkOutcomes() {
 		if !w.applies("outcome", w.skipUnlessFollowed(p), skipIf(w.isWorking(), "a rollout has not ended")) {
 			continue
 		}
-		exit := w.waitFor(p, w.pace.degraded.String()).exit
+		waited := w.waitFor(p, w.pace.degraded.String())
+		if !isFinalExit(waited.exit) && strings.Contains(waited.text(), "has just been restarted") { // it must first last
+			waited = w.waitFor(p, (3 * w.pace.busy).String())
+		}
+		exit := waited.exit
 		p.judged = exit != exitWaiting
 		w.checkExitCode(p, exit, history)
 		w.checkHistory(p, exit, history)
