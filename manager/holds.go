@@ -33,7 +33,7 @@ const holdCheckInterval = time.Second
 // releaseHolds accepts held commits once their rules allow it, until ctx is done. Any change may release any of them.
 func (a *accepter) releaseHolds(ctx context.Context) error {
 	held := make(map[swarm.StackName]bool)
-	together := &joints{renderer: a.renderer, stacks: make(map[swarm.StackName]uint64), pulled: controller.NewSignal()}
+	together := &joints{renderer: a.renderer, watches: a.watches, stacks: make(map[swarm.StackName]uint64), pulled: controller.NewSignal()}
 	defer together.stopPulls()
 	reconcile := func(ctx context.Context, request controller.Request) (requeueAt time.Time, _ error) {
 		changed := changedStacks(a.store.View(), request.Changes)

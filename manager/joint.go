@@ -20,6 +20,7 @@ import (
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/placement"
+	"github.com/gitswarm/gitswarm/manager/sources"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/reconciler"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -60,7 +61,8 @@ func (c jointContents) hasCanary() bool {
 // joints follows the stacks that have a swarm.Joint during one leader term.
 type joints struct {
 	*renderer
-	stacks map[swarm.StackName]uint64 // their versions
+	watches *sources.Watches
+	stacks  map[swarm.StackName]uint64 // their versions
 
 	// Pre-flight checks are repeated once per holdCheckInterval, not after every change to the store.
 	preflights map[stackVersion]joint.Preflight
@@ -117,12 +119,22 @@ func (j *joints) reconcile(ctx context.Context, changed []swarm.StackName, opens
 		if err != nil {
 			return nil, err
 		}
+		j.renderReturned(ctx, updates)
 	}
 	byVersion := make(map[stackVersion]*joint.Verdict)
 	for _, p := range parts {
 		byVersion[stackVersion{p.Name, p.Version}] = verdicts[p.Name]
 	}
 	return byVersion, nil
+}
+
+// renderReturned gives the stacks that have rolled back the variables that were set during their move.
+func (j *joints) renderReturned(ctx context.Context, updates []store.JointUpdate) {
+	for _, u := range updates {
+		if record, _ := j.store.View().Stack(u.Stack); u.Return != nil && record.VariablesPending {
+			_ = j.watches.Retry(ctx, record.Source) // otherwise the next poll does it
+		}
+	}
 }
 
 // track updates the set of stacks. The view may be ahead of the changes, and a giver must never be judged

@@ -62,6 +62,9 @@ func (ch *change) returnGiver(record swarm.StackRecord, u JointUpdate) {
 	record.Accepted, record.Healthy, record.Removing = from, from, false
 	record.Joint.From, record.Joint.Waits = swarm.Rendered{}, true
 	record.Gate = &swarm.Gate{Revision: record.Head.Revision}
+	if record.Preview == nil && from.Variables != ch.variables(record.Source, record.Name, false) {
+		record.VariablesPending = true // they were set during the move, and are for the revision that runs
+	}
 	if a := record.Admission; a != nil && slices.ContainsFunc(a.Risks, leavesData) {
 		record.Admission = &swarm.Admission{} // its approval does not cover what the stack writes from now on
 	}
