@@ -2,6 +2,7 @@ package volumeops
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -27,6 +28,9 @@ func (c *Controller) ReleaseVolume(ctx context.Context, id swarm.VolumeID, node 
 		return fmt.Errorf("abandon volume %s: in use by %s on node %s; run `gitswarm stop %s` first, or keep the data with `gitswarm volume move %[1]s NODE`",
 			view.VolumeName(id).Shown(), user, state.Hostname(view, volume.Node), stackOf(view, user))
 	}
+	if err := c.stopLostUsers(ctx, volume); err != nil {
+		return fmt.Errorf("abandon volume %s: %w", view.VolumeName(id).Shown(), err)
+	}
 	old, left := volume.Former(view.Volumes())
 	if _, member := view.Node(old.Node); left && !member { // nothing can ever start on that copy
 		if err := c.dropVolume(ctx, store.Command{By: by, DropVolumes: []swarm.KeptVolume{old}}); err != nil {
@@ -40,6 +44,25 @@ func (c *Controller) ReleaseVolume(ctx context.Context, id swarm.VolumeID, node 
 	}
 	move := swarm.VolumeMove{Began: old.Move.Began, Problem: "abandoned on that node by " + operator(by) + ", so the old copy on this node is in use again"}
 	return c.dropVolume(ctx, store.Command{By: by, MoveVolumes: &store.MoveVolumes{Node: old.Node, Volumes: []swarm.VolumeID{id}, Move: move, Return: true}})
+}
+
+// stopLostUsers gives up the tasks that use a volume on a node that is down. If the node returned before their
+// replacements had a node, they would continue, and all that they write would be set aside when they end.
+func (c *Controller) stopLostUsers(ctx context.Context, volume swarm.KeptVolume) error {
+	for _, task := range c.state.MountedOn(c.store.View(), volume.Node, []swarm.VolumeID{volume.ID}) {
+		stop := []swarm.Desire{{Task: task.ID, Desired: swarm.DesiredStop, Excused: "volume abandoned"}}
+		for done := task.Desired >= swarm.DesiredStop; !done; {
+			record, exists := c.store.View().Stack(task.Service.Stack())
+			if !exists {
+				break
+			}
+			_, err := c.store.Propose(ctx, store.Command{Decide: &store.Decide{Decision: swarm.Decision{Stack: record.Name, Version: record.Version, Desire: stop}}})
+			if done = !errors.Is(err, store.ErrStale); done && err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // AbandonCopies lets slots that have no live data start empty, although other copies exist. Those are kept.
