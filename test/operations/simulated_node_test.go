@@ -38,6 +38,8 @@ type simulatedNode struct {
 	stop      func()
 	proxy     simulatedProxy
 
+	poweredOff bool // since its agent last ran
+
 	keyring *seal.Keyring                    // nil for a worker
 	manager atomic.Pointer[simulatedManager] // nil unless it runs
 
@@ -67,13 +69,15 @@ func newSimulatedNode(c *simulatedCluster, name string) *simulatedNode {
 }
 
 func (n *simulatedNode) start() {
+	rebooted := n.poweredOff
+	n.poweredOff = false
 	ctx, cancel := context.WithCancel(context.Background())
 	builder := newBuilder(n.build)
 	agent := nodeagent.New(nodeagent.Config{
 		Node: swarm.NodeID(n.name), Dir: filepath.Join(n.dir, "agent"), Backups: filepath.Join(n.dir, "backups"), Boot: filepath.Join(n.dir, "boot"),
 		Runtime: n, Builder: builder, Managers: n.cluster.managers, Upstream: []string{"192.0.2.1"}, Log: logger(n.name),
 		Network: &agenttest.Network{OnSet: n.proxy.setNetwork}, Router: asRouter(&n.proxy, (*router.Client).Outcomes),
-		Keys: filepath.Join(n.dir, "proxy"), Dial: n.cluster.dialWire,
+		Keys: filepath.Join(n.dir, "proxy"), Dial: n.cluster.dialWire, Rebooted: rebooted,
 		HTTP:   nodeagent.HTTP{Plain: []netip.AddrPort{netip.AddrPortFrom(netip.IPv4Unspecified(), 80)}},
 		Nearby: func(context.Context, string, *wire.Discovered) error { return nil },
 		Describe: func() swarm.NodeDescription {
@@ -101,6 +105,7 @@ func (n *simulatedNode) describe() swarm.NodeDescription {
 
 func (n *simulatedNode) powerOff() {
 	n.stop()
+	n.poweredOff = true
 	for _, id := range n.Running() {
 		n.End(id, runtime.Exit{Lost: true})
 	}
