@@ -14,6 +14,7 @@ type failure struct {
 	at          time.Time
 	why         string
 	environment bool // nothing but the environment is to blame
+	requests    bool // the containers run, but requests to them fail
 
 	suspects []*service // roll back too, whatever their groups
 }

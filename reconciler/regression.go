@@ -47,7 +47,7 @@ func (s *step) compareResponses(sv *service, before swarm.Responses, now observa
 	if mixed {
 		measure, then = now.OldRoots, "on the old version"
 	}
-	answerable := mixed || s.isRelease() && s.mayRollBack()
+	answerable := mixed || s.isRelease()
 	found := regression{warmUp: s.warmUp(sv, 2*now.Visitors.Unavailable > now.Visitors.Failed)}
 	for _, root := range now.Roots {
 		earlier, worked := workingRoot(measure, root)
@@ -128,15 +128,20 @@ func wasMeasured(roots []swarm.RootResponse, root swarm.RootResponse) bool {
 
 func sameRoot(a, b swarm.RootResponse) bool { return a.Route == b.Route || a.URL == b.URL }
 
-// mayRollBack reports whether the services that the rollout has stopped for good could return with their data.
-func (s *situation) mayRollBack() bool {
-	return !slices.ContainsFunc(s.services, func(sv *service) bool {
-		if sv.want != nil || sv.from == nil || slices.ContainsFunc(sv.all(), func(st *replica) bool { return st.any((*task).holding) }) {
+// cannotReturn returns a service that the rollout has stopped for good and that may not get its data back, or nil.
+func (s *situation) cannotReturn() *service {
+	at := slices.IndexFunc(s.services, func(sv *service) bool {
+		removed := sv.want == nil && sv.from != nil && !sv.ends && sv.from.Schedule.Line == "" // a job has nothing to resume
+		if !removed || slices.ContainsFunc(sv.all(), func(st *replica) bool { return st.any((*task).holding) }) {
 			return false
 		}
 		_, anonymous := sv.from.AnonymousData()
 		return anonymous || len(s.view.Record.Joint.Commits) > 0 // another stack may have taken it over
 	})
+	if at < 0 {
+		return nil
+	}
+	return s.services[at]
 }
 
 // warmUp returns for how long a service may respond with errors. An application that is unavailable may still be

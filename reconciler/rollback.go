@@ -107,6 +107,11 @@ func (s *step) startRollback(f *failure) {
 		s.pause(f)
 		return
 	}
+	if gone := s.cannotReturn(); gone != nil && f.requests {
+		r.Why += "; not rolled back: " + gone.name + " was removed, and may not get its data back"
+		s.pause(f)
+		return
+	}
 
 	// Again, while it is set, says that the environment alone was to blame.
 	if first := r.Turned.IsZero(); first && f.environment {

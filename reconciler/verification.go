@@ -252,7 +252,7 @@ func (s *situation) failedVerification(sv *service) *failure {
 	if v == nil || v.Failure == "" || sv.back {
 		return nil
 	}
-	f := &failure{replica: &replica{service: sv}, at: s.now, why: sv.name + ": " + v.Failure, suspects: s.suspects(sv)}
+	f := &failure{replica: &replica{service: sv}, at: s.now, why: sv.name + ": " + v.Failure, requests: true, suspects: s.suspects(sv)}
 	if len(sv.replicas) > 0 {
 		f.replica = sv.replicas[0]
 	}
