@@ -23,6 +23,9 @@ func startsContainers(w *world, c *command) string {
 			if !w.before.service(s.ID).Scaled && !scaleReturned {
 				want = max(want, 1)
 			}
+			if w.needsOwnNodes(s.ID) { // nodes may have been removed
+				want = min(want, len(w.nodes))
+			}
 			if got := w.count(s.ID) + w.countAtGiver(s.ID); got < want && s.Starts == nil {
 				missing = fmt.Sprintf("%s runs %d of %d containers", s.ID, got, want)
 				return false
@@ -41,6 +44,16 @@ func startsContainers(w *world, c *command) string {
 		w.fail("start", "%s was started, but %s", st.Name, missing)
 	}
 	return ""
+}
+
+// needsOwnNodes reports whether any commit allows a service only one replica on each node.
+func (w *world) needsOwnNodes(id string) bool {
+	for _, commit := range w.commits {
+		if commit.services()[id].needsOwnNodes() {
+			return true
+		}
+	}
+	return false
 }
 
 // countAtGiver counts the containers of a moved service that its former stack runs until a canary is promoted.
