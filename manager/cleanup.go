@@ -16,6 +16,9 @@ import (
 // cleanupInterval is how often the leader runs garbage collection.
 const cleanupInterval = time.Hour
 
+// makeRoomInterval is how often the leader looks for old copies that keep a replica from its only possible node.
+const makeRoomInterval = 5 * time.Second
+
 // cleanUp runs periodic garbage collection. It:
 //   - deletes orphaned volumes and keyspaces, and the old copies of moved volumes, after their retention period
 //   - deletes the generated variables of stacks whose data is gone

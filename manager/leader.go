@@ -76,6 +76,7 @@ func (l *leader) controllers() []controller.Controller {
 		controller.Wrap("site-fence", l.fence.Lead), // notices that the cluster was restored elsewhere
 		l.runsController(),
 		controller.Poll("cleanup", cleanupInterval, l.cleanUp),
+		controller.PollLater("moved-copies", makeRoomInterval, l.volumes.MakeRoom),
 		history.Archiver{Store: l.store, Blobs: l.blobs}.Controller(),
 		controller.Wrap("managers", l.voters().Lead),
 		controller.Wrap("floating-ip", func(ctx context.Context) error { return cluster.ReconcileFloatingIP(ctx, l.store, l.log) }),

@@ -36,6 +36,29 @@ func (x *References) Expire(volumes []swarm.KeptVolume, restores []swarm.Restore
 	return e
 }
 
+// moveResultKept is how long a client that follows a move can read the result from the copy that it left.
+const moveResultKept = time.Minute
+
+// MayBlockReplica reports whether the copy that a move left should be set aside early. A node has room for one
+// copy of a volume, and one of the replicas has none yet. All are the records of that volume.
+func MayBlockReplica(moved swarm.KeptVolume, all []swarm.KeptVolume, replicas int, node func(swarm.NodeID) swarm.Node, now time.Time) bool {
+	var slots swarm.SlotSet
+	for _, v := range all {
+		if v.Current() {
+			slots = slots.With(v.Slots.List()...)
+		}
+	}
+	if slots == "" || !moved.Dropped.IsZero() || now.Sub(moved.Move.Ended) < moveResultKept || !hasArrived(moved, all, node) {
+		return false
+	}
+	for slot := 1; slot <= replicas; slot++ {
+		if !slots.Has(slot) {
+			return true
+		}
+	}
+	return false
+}
+
 // hasArrived reports whether a moved volume is now on a ready node, even if it has moved again
 // since. If not, the old copy may be the only one left.
 func hasArrived(volume swarm.KeptVolume, all []swarm.KeptVolume, node func(swarm.NodeID) swarm.Node) bool {
