@@ -30,6 +30,9 @@ type KeptVolume struct {
 
 	Standby  StandbyCopy `cbor:"170,keyasint,omitzero"`
 	Failover Failover    `cbor:"171,keyasint,omitzero"`
+
+	// EarlierStandby is the copy on a former standby node, while it is the newest one of a lost volume that can be read.
+	EarlierStandby StandbyCopy `cbor:"172,keyasint,omitzero" json:",omitzero"`
 }
 
 // clusterVolumes takes the place of the stack name in the ID of a cluster-scoped volume. It is not

@@ -77,6 +77,9 @@ type Copy struct {
 // Usable reports whether the copy can be read now, and nothing is known to be wrong with it.
 func (c Copy) Usable() bool { return c.Reachable && c.Defect == Intact }
 
+// FailsOver reports whether it is the copy that a failover promotes. That of a former standby node can only be restored.
+func (c Copy) FailsOver() bool { return c.Kind == Standby && c.Node == c.Record.Standby.Node }
+
 // State is what a cluster knows about data. Records of other volumes are ignored.
 type State struct {
 	Now     time.Time
@@ -156,7 +159,7 @@ func (s State) recorded() (list List) {
 			if c.Verified = up && v.Fault == ""; v.Fault != "" {
 				c.Defect = Faulty
 			}
-			list = append(append(list, c), s.standby(v)...)
+			list = slices.Concat(list, List{c}, s.standby(v), s.earlierStandby(v))
 		case member:
 			c.ID, c.Kind, c.Taken = string(Moved), Moved, v.Move.Ended
 			list = append(list, c)
@@ -181,6 +184,7 @@ func (s State) pending(v swarm.KeptVolume) List {
 	}}
 }
 
+// standby returns the copy that v.Standby describes.
 func (s State) standby(v swarm.KeptVolume) List {
 	member, up := s.node(v.Standby.Node)
 	if !member || !v.Standby.Usable() {
@@ -197,6 +201,17 @@ func (s State) standby(v swarm.KeptVolume) List {
 		c.Taken, c.Complete = s.Now, true
 	}
 	return List{c}
+}
+
+func (s State) earlierStandby(v swarm.KeptVolume) List {
+	earlier := v
+	earlier.Standby = v.EarlierStandby
+	list := s.standby(earlier)
+	if len(list) == 0 || v.EarlierStandby.Node == v.Standby.Node {
+		return nil
+	}
+	list[0].Record = v
+	return list
 }
 
 // found returns the directories that nodes report and that no record accounts for, as after a cluster restore

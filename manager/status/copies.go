@@ -172,7 +172,7 @@ func (s Snapshot) NewestCopy(v swarm.KeptVolume) *Copy {
 
 // StandbyCopy returns the standby copy of one node's copy of a volume, or nil if none is usable.
 func (s Snapshot) StandbyCopy(v swarm.KeptVolume) *Copy {
-	return s.newest(alternatives(s.copiesOf(v.ID), v).OfKind(copies.Standby))
+	return s.newest(alternatives(s.copiesOf(v.ID), v).Where(copies.Copy.FailsOver))
 }
 
 // newest returns the summary of the newest usable copy in a list, or nil.
@@ -182,7 +182,7 @@ func (s Snapshot) newest(list copies.List) *Copy {
 		return nil
 	}
 	view := &Copy{Kind: string(c.Kind), ID: c.ID, Taken: c.Taken, Where: s.where(c), Complete: c.Complete}
-	if c.Kind == copies.Standby { // the list dates a complete copy to the present
+	if c.FailsOver() { // the list dates a complete copy to the present
 		view.ID, view.Taken = "", c.Record.Standby.Taken
 	}
 	return view

@@ -1,7 +1,6 @@
 package status
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -49,7 +48,7 @@ func (s Snapshot) lostVolumeProblems() []Problem {
 		}
 		if s.holdOn(v).Operation == ownership.Failover {
 			problem.Code = codeFailoverRunning
-			if standby, ok := alternatives(s.copiesOf(v.ID), v).OfKind(copies.Standby).Newest(); ok {
+			if standby, ok := alternatives(s.copiesOf(v.ID), v).Where(copies.Copy.FailsOver).Newest(); ok {
 				problem.Text += "; failing over to " + s.describeCopy(standby)
 			}
 		} else {
@@ -161,7 +160,7 @@ func (s Snapshot) restoreOptions(list copies.List, v swarm.KeptVolume) (options 
 	for _, c := range offered {
 		options = append(options, Option{optionKind(c), s.restoreText(list, v, c), s.restoreCommand(list, v, c)})
 	}
-	if expected := v.Standby.Node != "" || v.Standby.Policy.Interval != 0; expected && len(offered.OfKind(copies.Standby)) == 0 {
+	if expected := v.Standby.Node != "" || v.Standby.Policy.Interval != 0; expected && !slices.ContainsFunc(offered, copies.Copy.FailsOver) {
 		text := "the first sync of the standby copy did not complete"
 		if v.Standby.Node != "" && !s.there(v.Standby.Node) {
 			text = "the standby copy is on " + s.describeLost(v.Standby.Node)
@@ -197,13 +196,19 @@ func worthOffering(list copies.List) (offered copies.List) {
 
 // optionKind returns the released name of the option that restores a copy.
 func optionKind(c copies.Copy) string {
-	return cmp.Or(map[copies.Kind]string{copies.Standby: "failover", copies.Found: "adopt"}[c.Kind], "restore")
+	switch {
+	case c.FailsOver():
+		return "failover"
+	case c.Kind == copies.Found:
+		return "adopt"
+	}
+	return "restore"
 }
 
 func (s Snapshot) restoreText(list copies.List, v swarm.KeptVolume, c copies.Copy) string {
 	text := "Restore " + s.describeCopy(c)
 	switch {
-	case c.Kind == copies.Standby:
+	case c.FailsOver():
 		text = "Fail over to " + s.describeCopy(c)
 	case c.Kind == copies.Found:
 		text = "Use " + s.describeCopy(c)
@@ -221,7 +226,7 @@ func (s Snapshot) restoreText(list copies.List, v swarm.KeptVolume, c copies.Cop
 		text += ", although that predates the volume's last restore or replacement"
 	}
 	switch {
-	case c.Kind != copies.Standby:
+	case !c.FailsOver():
 	case v.Standby.Waiting != "":
 		text += " (not automatic: " + strings.TrimSuffix(v.Standby.Waiting, ".") + ")"
 	case v.Standby.Policy.MaxDataLoss > 0 && v.Fault == "":
@@ -294,7 +299,7 @@ func leftByMove(list copies.List, v swarm.KeptVolume) (copies.Copy, bool) {
 func (s Snapshot) FailoverWarnings(volumes []swarm.VolumeID, taken time.Time) (warnings []string) {
 	for _, id := range volumes {
 		list := s.copiesOf(id)
-		standby, _ := list.OfKind(copies.Standby).Newest()
+		standby, _ := list.Where(copies.Copy.FailsOver).Newest()
 		best, ok := alternatives(list, standby.Record).Usable().Newest()
 		if ok && best.Kind != copies.Standby && best.Taken.After(taken) {
 			warnings = append(warnings, fmt.Sprintf("volume %s has data that is newer than the standby copy: %s. To lose fewer writes, run `%s` instead",

@@ -20,6 +20,7 @@ type UpdateStandby struct {
 	Complete *CompleteFailover   `cbor:"6,keyasint,omitempty"`
 	Discard  *DiscardFiles       `cbor:"7,keyasint,omitempty"`
 	Retired  bool                `cbor:"8,keyasint,omitempty"` // only announce that Node has set its standby copies aside
+	Earlier  *swarm.StandbyCopy  `cbor:"9,keyasint,omitempty"` // new KeptVolume.EarlierStandby
 }
 
 // DiscardFiles makes a node remove volume directories that the cluster has no record of.
@@ -55,6 +56,13 @@ func (ch *change) updateStandby(update UpdateStandby) error {
 		return ch.completeFailover(volumes, *update.Complete)
 	case update.Abandon != "":
 		ch.abandonFailover(volumes, update.Abandon)
+		return nil
+	case update.Earlier != nil:
+		for _, v := range volumes {
+			v.EarlierStandby = *update.Earlier
+			put(ch.txn, tableVolumes, v)
+			ch.markOwner(v.ID)
+		}
 		return nil
 	case len(update.Copies) != len(volumes):
 		return fmt.Errorf("update standby: got %d copies for %d volumes", len(update.Copies), len(volumes))

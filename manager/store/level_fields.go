@@ -416,6 +416,9 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.NodeHealth]("Largest"): swarm.ChangeLevel,
 		fieldOf[CompleteFailover]("Outside"): swarm.ChangeLevel,
 
+		fieldOf[swarm.KeptVolume]("EarlierStandby"): swarm.ChangeLevel,
+		fieldOf[UpdateStandby]("Earlier"):           swarm.ChangeLevel,
+
 		fieldOf[swarm.AssignedService]("Preview"): previewenv.Level,
 
 		fieldOf[Command]("Abandon"):             swarm.ChangeLevel,

@@ -71,7 +71,7 @@ func (c *Controller) Plan(ctx context.Context, g Group) (plan Plan, err error) {
 
 // standbyIn returns the standby copy of v from the list of its volume's copies.
 func standbyIn(list copies.List, v swarm.KeptVolume) (copies.Copy, bool) {
-	return list.OfKind(copies.Standby).Where(func(c copies.Copy) bool { return c.Record.Node == v.Node }).Newest()
+	return list.Where(func(c copies.Copy) bool { return c.FailsOver() && c.Record.Node == v.Node }).Newest()
 }
 
 // dataRisks returns the reasons why the standby copy of a volume may not be the right data to continue with.

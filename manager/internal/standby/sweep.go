@@ -131,9 +131,15 @@ func (c *Controller) sweep(ctx context.Context, node swarm.NodeID) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, removeTimeout)
 	defer cancel()
-	copies, err := c.inspect(ctx, node, nil)
-	errs := []error{err}
-	for _, found := range copies {
+	onDisk, err := c.inspect(ctx, node, nil)
+	if err != nil {
+		return err
+	}
+	if err := c.recordEarlier(ctx, node, onDisk); err != nil { // first, so that no copy is listed after its removal
+		return err
+	}
+	var errs []error
+	for _, found := range onDisk {
 		switch fateOf(c.Store.View(), node, found, c.sweeper.isWanted(found.Volume)) {
 		case fateUndecided:
 			c.sweeper.markDirty(node)
@@ -190,7 +196,7 @@ func fateOf(view *store.View, node swarm.NodeID, found swarm.StandbyInfo, wanted
 	}
 	v := kept[at]
 	switch lost := v.Fault != "" || isLost(view, v.Node); {
-	case lost && hasNewerStandby(view, v, found):
+	case lost && hasNewerStandby(view, v, node, found):
 		return fateRetire // unlike a copy that merely stays, it is listed and can be restored
 	case !lost && !isCopyOf(found, node, v):
 		return fateRetire // neither a sync nor a failover can use it
@@ -200,9 +206,51 @@ func fateOf(view *store.View, node swarm.NodeID, found swarm.StandbyInfo, wanted
 	return fateRemove
 }
 
-// hasNewerStandby reports whether a volume can be recovered from a standby copy that has all the data of another.
-func hasNewerStandby(view *store.View, v swarm.KeptVolume, found swarm.StandbyInfo) bool {
-	return v.Standby.Usable() && !isLost(view, v.Standby.Node) && !found.Taken.After(v.Standby.Taken)
+// hasNewerStandby reports whether a volume can be recovered from another node's standby copy that has all the data of this one.
+func hasNewerStandby(view *store.View, v swarm.KeptVolume, node swarm.NodeID, found swarm.StandbyInfo) bool {
+	return slices.ContainsFunc([]swarm.StandbyCopy{v.Standby, v.EarlierStandby}, func(other swarm.StandbyCopy) bool {
+		return other.Usable() && other.Node != node && !isLost(view, other.Node) && !found.Taken.After(other.Taken)
+	})
+}
+
+// recordEarlier puts a node's copy on the list of a lost volume's copies for as long as no newer standby copy can be read.
+// Setting it aside would list it too, but it would then expire.
+func (c *Controller) recordEarlier(ctx context.Context, node swarm.NodeID, onDisk []swarm.StandbyInfo) error {
+	if !c.Store.Speaks(swarm.ChangeLevel) {
+		return nil
+	}
+	view := c.Store.View()
+	for _, v := range view.Volumes() {
+		if !v.Current() || v.FailingOver() {
+			continue
+		}
+		earlier := earlierStandby(view, v, node, onDisk)
+		changed := earlier.Usable()
+		if v.EarlierStandby.Node == node {
+			changed = !earlier.Taken.Equal(v.EarlierStandby.Taken)
+		}
+		if !changed {
+			continue
+		}
+		if err := c.propose(ctx, store.UpdateStandby{Node: v.Node, Volumes: []swarm.VolumeID{v.ID}, Earlier: &earlier}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// earlierStandby returns what KeptVolume.EarlierStandby should say about a node, which is usually nothing.
+func earlierStandby(view *store.View, v swarm.KeptVolume, node swarm.NodeID, onDisk []swarm.StandbyInfo) swarm.StandbyCopy {
+	if lost := v.Fault != "" || isLost(view, v.Node); !lost || v.Standby.Node == node {
+		return swarm.StandbyCopy{}
+	}
+	for _, found := range onDisk {
+		ofVolume := found.Volume == v.ID && found.Stamp.UID == v.Stamp.UID && !found.Promoted
+		if _, replaces := recoverableFrom(view, node, found); ofVolume && !replaces && !hasNewerStandby(view, v, node, found) {
+			return swarm.StandbyCopy{Node: node, Taken: found.Taken, Stamp: found.Stamp}
+		}
+	}
+	return swarm.StandbyCopy{}
 }
 
 // fateOfLineage decides about a copy of anonymous volumes, which only a move makes.
