@@ -180,9 +180,10 @@ func isSoleSurvivor(stackView reconciler.View, task swarm.Task, kept []swarm.Kep
 
 // withAdoptedSlots returns the copies with the slots that their users imply. A live task has the copy on
 // its node. A slot without any copy has the one that its newest task used. A recorded slot stays where it
-// is: a task on a lost node remains live after a restore has given its slot to another copy.
-func withAdoptedSlots(stackView reconciler.View, kept, dropped []swarm.KeptVolume, users []swarm.Task) []swarm.KeptVolume {
-	kept = slices.Clone(kept)
+// is: a task on a lost node remains live after a restore has given its slot to another copy. A copy with recorded
+// slots gains none from a task that was stopped: that task's copy may have been abandoned, and replaced by this one.
+func withAdoptedSlots(stackView reconciler.View, records, dropped []swarm.KeptVolume, users []swarm.Task) []swarm.KeptVolume {
+	kept := slices.Clone(records)
 	if len(users) == 1 && isSoleSurvivor(stackView, users[0], kept) {
 		return kept
 	}
@@ -195,6 +196,9 @@ func withAdoptedSlots(stackView reconciler.View, kept, dropped []swarm.KeptVolum
 		}
 		_, mounts := ServiceOf(stackView, task) // a task of a superseded rollout may use another volume
 		uses := mounts && task.Status.State.Live() && task.Node == kept[at].Node
+		if records[at].Slots != "" && (!uses || task.Desired >= swarm.DesiredStop) {
+			continue
+		}
 		if uses || !slices.ContainsFunc(kept, has) {
 			kept[at].Slots = kept[at].Slots.With(task.Slot)
 		}
