@@ -111,7 +111,7 @@ func (s *step) pruneHistory() {
 		return cmp.Or(b.Created.Compare(a.Created), cmp.Compare(a.ID, b.ID))
 	})
 	for _, task := range newest {
-		if task.Status.State.Live() || task.Run.Attached || s.lost(task) {
+		if task.Status.State.Live() || task.Run.Attached || s.lost(task) || s.awaitedByRestore(task) {
 			continue
 		}
 		key := kind{task.Service, !task.Run.Due.IsZero(), task.IsSuccessfulRerun()}
@@ -119,6 +119,12 @@ func (s *step) pruneHistory() {
 			s.decision.Forget = append(s.decision.Forget, task.ID)
 		}
 	}
+}
+
+// awaitedByRestore reports whether a restore has yet to read how its task ended.
+func (s *step) awaitedByRestore(task swarm.Task) bool {
+	return task.ForRestore() && task.Desired < swarm.DesiredRemove &&
+		slices.ContainsFunc(s.Restores, func(r swarm.Restore) bool { return r.Key() == task.Run.Restore && !r.Phase.Ended() })
 }
 
 func (s *step) requeueAt(at time.Time) { requeueAt(&s.decision, at) }

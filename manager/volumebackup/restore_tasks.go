@@ -106,7 +106,10 @@ func (t *term) stopTask(ctx context.Context, id swarm.TaskID) (status swarm.Task
 		return status, fmt.Errorf("the service stopped unexpectedly: %w", exitError(id, task.Status))
 	}
 	err = retryFor(ctx, stopTimeout, func() error {
-		task, _ := t.Store.View().Task(id)
+		task, found := t.Store.View().Task(id)
+		if !found {
+			return finalError{environmentError{fmt.Errorf("task %s was lost with its node or stack", id)}}
+		}
 		if status = task.Status; !status.State.Live() {
 			return nil
 		}
