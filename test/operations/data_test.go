@@ -22,7 +22,7 @@ type data struct {
 	authors  map[string]container // who wrote each row
 	written  int
 
-	consents map[string]bool // by container.place: the user has agreed that it is left, and that is yet to happen
+	consents map[string]container // by container.place: the user has agreed that it is left, and that is yet to happen
 
 	// By container.files.
 	histories map[string]*history
@@ -44,7 +44,7 @@ type ledger struct {
 func newData() data {
 	return data{
 		ledgers: map[string]*ledger{}, contents: map[string][]string{}, shown: map[string]string{},
-		authors: map[string]container{}, consents: map[string]bool{}, removed: map[string]bool{},
+		authors: map[string]container{}, consents: map[string]container{}, removed: map[string]bool{},
 		histories: map[string]*history{}, expected: map[string]expectation{}, permitted: map[string]expectation{},
 	}
 }
@@ -75,14 +75,19 @@ func (d *data) confirm(message string) {
 }
 
 // place identifies a database together with the files that it runs on.
-func (c container) place() string { return c.identity() + " " + c.volume + " " + c.node }
+func (c container) place() string {
+	if strings.HasPrefix(c.volume, "/") {
+		return c.identity() + " " + c.volume + " " + c.node
+	}
+	return c.identity() + " " + c.volume // a named volume is the same on any node
+}
 
 // confirm records the user's consent to a message. It also covers rows that are written until the change happens.
 func (w *world) confirm(message string) {
 	w.data.confirm(message)
 	for _, c := range w.running {
 		if c.dir != "" && (names(message, c.volume) || names(message, w.data.nameOf(c.volume))) {
-			w.data.consents[c.place()] = true
+			w.data.consents[c.place()] = c
 		}
 	}
 }
@@ -130,8 +135,12 @@ func (w *world) checkData(c *command) {
 	w.survey()
 	w.checkAdvice()
 	w.checkLists()
-	maps.DeleteFunc(w.data.consents, func(place string, _ bool) bool {
-		return !slices.ContainsFunc(w.running, func(c container) bool { return c.place() == place && w.awaitsChange(c) })
+	maps.DeleteFunc(w.data.consents, func(place string, agreed container) bool {
+		at := slices.IndexFunc(w.running, func(c container) bool { return c.place() == place })
+		if at < 0 { // its node may be down, or its stack stopped
+			return w.stack(agreed.stack()).Sync != "waiting"
+		}
+		return !w.awaitsChange(w.running[at])
 	})
 	holders := map[string][]container{}
 	for _, c := range w.running {
@@ -288,7 +297,8 @@ func (w *world) writeRow(c container) {
 	}
 	l := w.data.ledgers[c.identity()]
 	if l == nil {
-		l = &ledger{service: c.service(), volume: c.volume, confirmed: w.data.consents[c.place()]}
+		_, agreed := w.data.consents[c.place()]
+		l = &ledger{service: c.service(), volume: c.volume, confirmed: agreed}
 		w.data.ledgers[c.identity()] = l
 	}
 	if w.data.authors[row] = c; l.service == c.service() { // the ledger may be that of a stopped namesake
