@@ -11,6 +11,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/manager/internal/leases"
 	"github.com/gitswarm/gitswarm/manager/internal/revive"
+	"github.com/gitswarm/gitswarm/manager/internal/state"
 	"github.com/gitswarm/gitswarm/manager/internal/unprotected"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -254,27 +255,12 @@ func (c *Controller) tryFailOver(ctx context.Context, g Group, m *memory) error 
 		})
 	}
 	if users := c.Users(view, g.Node, g.IDs()); len(users) > 0 { // none can start while the failover is in progress
-		return errors.Join(fmt.Errorf("%s is still running on %s", users[0].ID, hostname(view, g.Node)), c.stop(ctx, view, users))
+		return errors.Join(fmt.Errorf("%s is still running on %s", users[0].ID, hostname(view, g.Node)), state.StopTasks(ctx, c.Store, users, stopReason))
 	}
 	return c.promote(ctx, g, m, c.Store.Now(), 0)
 }
 
 const stopReason = "volume failed over"
-
-// stop stops the tasks that use a faulty volume on a node that is up.
-func (c *Controller) stop(ctx context.Context, view *store.View, tasks []swarm.Task) error {
-	for _, task := range tasks {
-		if task.Desired >= swarm.DesiredStop {
-			continue
-		}
-		record, _ := view.Stack(task.Service.Stack())
-		decision := swarm.Decision{Stack: record.Name, Version: record.Version, Desire: []swarm.Desire{{Task: task.ID, Desired: swarm.DesiredStop, Excused: stopReason}}}
-		if _, err := c.Store.Propose(ctx, store.Command{Decide: &store.Decide{Decision: decision}}); err != nil {
-			return err
-		}
-	}
-	return nil
-}
 
 // checkFailover returns an error if the failover in progress cannot complete now.
 func checkFailover(view *store.View, g Group) error {

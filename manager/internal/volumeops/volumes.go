@@ -2,7 +2,6 @@ package volumeops
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -28,7 +27,10 @@ func (c *Controller) ReleaseVolume(ctx context.Context, id swarm.VolumeID, node 
 		return fmt.Errorf("abandon volume %s: in use by %s on node %s; run `gitswarm stop %s` first, or keep the data with `gitswarm volume move %[1]s NODE`",
 			view.VolumeName(id).Shown(), user, state.Hostname(view, volume.Node), stackOf(view, user))
 	}
-	if err := c.stopLostUsers(ctx, volume); err != nil {
+	// The remaining users are on a node that is down. If it returned before their replacements had a node, they
+	// would continue, and all that they write would be set aside when they end.
+	lost := c.state.MountedOn(c.store.View(), volume.Node, []swarm.VolumeID{id})
+	if err := state.StopTasks(ctx, c.store, lost, "volume abandoned"); err != nil {
 		return fmt.Errorf("abandon volume %s: %w", view.VolumeName(id).Shown(), err)
 	}
 	old, left := volume.Former(view.Volumes())
@@ -44,25 +46,6 @@ func (c *Controller) ReleaseVolume(ctx context.Context, id swarm.VolumeID, node 
 	}
 	move := swarm.VolumeMove{Began: old.Move.Began, Problem: "abandoned on that node by " + operator(by) + ", so the old copy on this node is in use again"}
 	return c.dropVolume(ctx, store.Command{By: by, MoveVolumes: &store.MoveVolumes{Node: old.Node, Volumes: []swarm.VolumeID{id}, Move: move, Return: true}})
-}
-
-// stopLostUsers gives up the tasks that use a volume on a node that is down. If the node returned before their
-// replacements had a node, they would continue, and all that they write would be set aside when they end.
-func (c *Controller) stopLostUsers(ctx context.Context, volume swarm.KeptVolume) error {
-	for _, task := range c.state.MountedOn(c.store.View(), volume.Node, []swarm.VolumeID{volume.ID}) {
-		stop := []swarm.Desire{{Task: task.ID, Desired: swarm.DesiredStop, Excused: "volume abandoned"}}
-		for done := task.Desired >= swarm.DesiredStop; !done; {
-			record, exists := c.store.View().Stack(task.Service.Stack())
-			if !exists {
-				break
-			}
-			_, err := c.store.Propose(ctx, store.Command{Decide: &store.Decide{Decision: swarm.Decision{Stack: record.Name, Version: record.Version, Desire: stop}}})
-			if done = !errors.Is(err, store.ErrStale); done && err != nil {
-				return err
-			}
-		}
-	}
-	return nil
 }
 
 // AbandonCopies lets slots that have no live data start empty, although other copies exist. Those are kept.
