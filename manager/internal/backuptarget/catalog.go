@@ -47,7 +47,8 @@ func (t Targets) Import(ctx context.Context, name string, volumes ...swarm.Volum
 			err = c.reconcile(ctx, volume)
 		}
 	}
-	if err == nil && complete && !target.ReadOnly && target.Unlisted && t.Store.Speaks(swarm.ChangeLevel) {
+	awaitsFirstListing := target.Unlisted && !target.ReadOnly && t.Store.Speaks(swarm.ChangeLevel)
+	if err == nil && complete && awaitsFirstListing {
 		err = t.update(ctx, store.Command{ImportBackups: &store.ImportBackups{Target: name, Complete: true}})
 	}
 	if err == nil && c.unreadable != nil {

@@ -34,7 +34,7 @@ func TestOnlyFilesThatAContainerLeftBeforeAChangeAreOutdated(t *testing.T) {
 	}
 	for writes := 0; write() == left; writes++ { // change times advance only with each tick of the kernel
 		if writes == 100_000 {
-			t.Fatal("a write to a file in a subdirectory is no change")
+			t.Fatal("a write to a file in a subdirectory was not noticed")
 		}
 	}
 	if record.Outdated(t.Context(), dir, left+1) {
