@@ -164,7 +164,7 @@ func (n *simulatedNode) behave(c runtime.Container) agenttest.Behaviour {
 	if k.group() != "" || k.env["WEB"] != "" {
 		ready = ready.Add(time.Second)
 	}
-	if !k.oneOff {
+	if onCopy := strings.Contains(k.id, ".run."); !k.oneOff && !onCopy { // no client reaches a restored or opened copy
 		n.cluster.readyAt.Store(k.id, ready)
 	}
 	probe := func(int) (int, string) {
