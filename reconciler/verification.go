@@ -111,12 +111,19 @@ func (s *judgement) deployment() deployment {
 			_, _ = fmt.Fprint(hash, t.ID)
 		case t.holding() && s.isNew(sv, t) && s.tolerated(st) == nil:
 			ready := t.healthy() && !t.Reloads() && !sv.ends
-			d.starting = d.starting || !ready && !t.unplaced() // a wait for a node can last until the deadline
+			// A wait for a node, or for a predecessor that may not stop, can last until the deadline.
+			d.starting = d.starting || !ready && !t.unplaced() && !t.awaitsTurn()
 			_, _ = fmt.Fprint(hash, t.ID, ready)
 		}
 	}
 	d.key = hash.Sum64()
 	return d
+}
+
+// awaitsTurn reports whether a task could start at once, but the one that it replaces has not been asked to stop.
+func (t *task) awaitsTurn() bool {
+	serves := func(other *task) bool { return other != t && other.healthy() && other.Desired == swarm.DesiredRun }
+	return t.Status.State == swarm.TaskPrepared && t.Desired < swarm.DesiredRun && t.replica.any(serves)
 }
 
 // pendingVerification is a service whose responses the rollout waits for.
