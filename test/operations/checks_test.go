@@ -110,7 +110,7 @@ func (w *world) checkProgress() {
 	stuck := func(st api.Stack) bool {
 		begun := w.isLeaving(st) || st.Rollout != nil && st.Rollout.Phase == "progressing"
 		waits := w.awaitsCanary(st.Name) || w.awaitsBlockedStack(st.Name) || w.awaitsWaitingCommit(st.Name) || st.Removing && w.gaveToCanary(st.Name)
-		return begun && st.Stopped == nil && st.Suspended == "" && !waits && !w.awaitsLostData(st)
+		return begun && st.Stopped == nil && st.Suspended == "" && !waits && !w.awaitsLostData(st) && !w.awaitsOwnReturn(st)
 	}
 	moves := func() bool { return !slices.ContainsFunc(w.status.Stacks, stuck) }
 	if moves() {
@@ -142,6 +142,16 @@ func (o observation) awaitsCanary(stack string) bool {
 		peer, _, waits := strings.Cut(rest, " is ready for the move")
 		return p.Subject == stack && waits && o.inCanary(peer)
 	})
+}
+
+// awaitsOwnReturn reports whether a removed stack keeps serving because a commit that brings it back needs approval,
+// and --wait does not succeed.
+func (w *world) awaitsOwnReturn(st api.Stack) bool {
+	explains := func(p api.Problem) bool {
+		return p.Subject == st.Name && strings.Contains(p.Text, "because a later commit has canceled its move")
+	}
+	return st.Removing && planOf(st) != "" && slices.ContainsFunc(w.status.Problems, explains) &&
+		w.quietly("status", st.Name, "--wait", "--timeout", "5s").exit != 0
 }
 
 // awaitsBlockedStack reports whether status explains that a move waits for a stack that the user has stopped,
