@@ -91,12 +91,12 @@ func (r *renderer) supersededBy(ctx context.Context, p *proposal) (planSet, erro
 	return plans, nil
 }
 
-// needsNewApproval reports whether a stack has returned to data that the approval of its held commit does not cover.
+// needsNewApproval reports whether a stack has data, new or returned to, that the approval of its held commit does not cover.
 func (r *renderer) needsNewApproval(ctx context.Context, trial proposal, record swarm.StackRecord) bool {
 	if record.Admission.Revision == "" {
 		return true
 	}
-	if !isLeaving(record) || record.Rollout.Phase != swarm.PhaseRolledBack {
+	if !isLeaving(record) {
 		return false
 	}
 	err := r.askForRemovals(ctx, &trial, []swarm.StackRecord{record}, "") // the release reports an error

@@ -114,22 +114,6 @@ func (p *proposal) reopenAdmissions() {
 	}
 }
 
-// reopenedRemoval returns the approval that a held removal will need once a planned commit ends its wait, or nil.
-func (r *renderer) reopenedRemoval(ctx context.Context, planned *proposal, record swarm.StackRecord) *swarm.Problem {
-	keepsWaiting := slices.ContainsFunc(planned.candidates, func(c *candidate) bool { return c.problem != nil })
-	if keepsWaiting || !waitsAfterAdmission(record) || record.Head.Content != "" {
-		return nil
-	}
-	p := &proposal{view: planned.view, consent: consent{by: byAdmission}, released: []swarm.StackRecord{record}}
-	if r.guardRemovals(ctx, p) != nil { // the stack's own plan reports a revision that cannot be read
-		return nil
-	}
-	if p.reopenAdmissions(); len(p.successor) == 0 {
-		return nil
-	}
-	return p.successor[0].Problem
-}
-
 func (p *proposal) reopen(record swarm.StackRecord, head swarm.Rendered, risks []swarm.Risk) {
 	problem := withRisks(nil, record.Name, "", risks...)
 	problem.Text = "a new risk arose while the change waited: " + problem.Text

@@ -369,9 +369,7 @@ func (p *planner) removals(ctx context.Context, found []gitsync.Found, change *p
 		if p.view.Keyspace(record.Name).KeyCount() > 0 {
 			plan.Plan.Steps[0].Why += "; its keys in the key-value store are kept for 7 days"
 		}
-		if plan.Problem = change.asked[record.Name]; plan.Problem == nil {
-			plan.Problem = p.reopenedRemoval(ctx, change, record)
-		}
+		plan.Problem = change.asked[record.Name]
 		for _, kept := range change.keptStacks {
 			if kept.record.Name == record.Name {
 				plan.Problem = &swarm.Problem{Kind: swarm.ProblemWaiting, Text: kept.reason}
