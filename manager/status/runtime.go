@@ -24,6 +24,8 @@ type tally struct {
 
 	probing bool // a path between nodes that its traffic needs has begun to lose probes
 
+	unverified bool // its requests failed before it was stopped, and no node has observed them since
+
 	stopped bool // with its stack
 
 	restarted bool // a task replaced one that failed a moment ago
@@ -53,7 +55,7 @@ func (t tally) runtime() Runtime {
 		return RuntimeStopped
 	case t.healthy >= t.floor && t.unreachable != "":
 		return RuntimeDegraded
-	case t.healthy >= t.floor && t.probing:
+	case t.healthy >= t.floor && (t.probing || t.unverified):
 		return RuntimeUnknown
 	case t.healthy >= t.floor:
 		return RuntimeHealthy
@@ -102,6 +104,7 @@ func (s Snapshot) count(r swarm.StackRecord, service swarm.Service, tasks []swar
 		sum.unreachable, sum.final = why, sum.final || final && len(sum.waits) == 0
 		sum.waits = append(sum.waits, why)
 	} else if sum.healthy > 0 && s.mayStillFail(r, service, tasks) {
+		sum.unverified = true
 		sum.waits = append(sum.waits, "waiting to see whether requests to "+service.Name+" still fail")
 	}
 	sum.message = FirstFew(missing)
