@@ -9,9 +9,9 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
+	"github.com/gitswarm/gitswarm/manager/internal/disruption"
 	"github.com/gitswarm/gitswarm/manager/internal/leases"
 	"github.com/gitswarm/gitswarm/manager/internal/revive"
-	"github.com/gitswarm/gitswarm/manager/internal/state"
 	"github.com/gitswarm/gitswarm/manager/internal/unprotected"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -255,7 +255,7 @@ func (c *Controller) tryFailOver(ctx context.Context, g Group, m *memory) error 
 		})
 	}
 	if users := c.Users(view, g.Node, g.IDs()); len(users) > 0 { // none can start while the failover is in progress
-		return errors.Join(fmt.Errorf("%s is still running on %s", users[0].ID, hostname(view, g.Node)), state.StopTasks(ctx, c.Store, users, stopReason))
+		return errors.Join(fmt.Errorf("%s is still running on %s", users[0].ID, hostname(view, g.Node)), disruption.StopTasks(ctx, c.Store, users, stopReason))
 	}
 	return c.promote(ctx, g, m, c.Store.Now(), 0)
 }

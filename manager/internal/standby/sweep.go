@@ -221,7 +221,7 @@ func (c *Controller) recordEarlier(ctx context.Context, node swarm.NodeID, onDis
 	}
 	view := c.Store.View()
 	for _, v := range view.Volumes() {
-		if !v.Current() || v.FailingOver() {
+		if !v.Current() || view.HoldOn(v).Operation == ownership.Failover {
 			continue
 		}
 		earlier := earlierStandby(view, v, node, onDisk)

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/gitswarm/gitswarm/internal/copies"
+	"github.com/gitswarm/gitswarm/manager/internal/disruption"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/internal/state"
 	"github.com/gitswarm/gitswarm/manager/placement"
@@ -30,7 +31,7 @@ func (c *Controller) ReleaseVolume(ctx context.Context, id swarm.VolumeID, node 
 	// The remaining users are on a node that is down. If it returned before their replacements had a node, they
 	// would continue, and all that they write would be set aside when they end.
 	lost := c.state.MountedOn(c.store.View(), volume.Node, []swarm.VolumeID{id})
-	if err := state.StopTasks(ctx, c.store, lost, "volume abandoned"); err != nil {
+	if err := disruption.StopTasks(ctx, c.store, lost, "volume abandoned"); err != nil {
 		return fmt.Errorf("abandon volume %s: %w", view.VolumeName(id).Shown(), err)
 	}
 	old, left := volume.Former(view.Volumes())

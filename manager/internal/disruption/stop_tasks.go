@@ -1,4 +1,4 @@
-package state
+package disruption
 
 import (
 	"context"
@@ -8,7 +8,7 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// StopTasks asks tasks to stop, for a reason that does not count as their failure. It does not wait for them.
+// StopTasks asks tasks to stop whatever the budget, because their data is gone. It does not wait for them.
 func StopTasks(ctx context.Context, s *store.Store, tasks []swarm.Task, reason string) error {
 	for _, task := range tasks {
 		stop := []swarm.Desire{{Task: task.ID, Desired: swarm.DesiredStop, Excused: reason}}
