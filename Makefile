@@ -36,7 +36,8 @@ OPERATIONS = go test -C test/operations -count=1 -vet=off -timeout 0 -first=$(or
 KERNEL := ./nodeagent/network ./nodeagent/runtime
 # The tests of the test tools themselves.
 TOOLS := ./test/flaky ./test/report ./test/bench/... ./internal/testutil/...
-UNIT = $$(go list -find ./... | grep -vxF "$$(go list -find $(KERNEL) $(TOOLS) ./test/...)") ./test/arch
+# The slowest package comes first, so that it does not run alone at the end.
+UNIT = ./manager $$(go list -find ./... | grep -vxF "$$(go list -find $(KERNEL) $(TOOLS) ./test/...)") ./test/arch
 # The packages whose tests take more than about five seconds.
 SLOW := ./cmd/gitswarm ./daemon ./gitsync ./gitsync/compose ./internal/migrate/cutover ./internal/testutil/... ./manager \
 	./manager/api ./manager/blobs ./manager/certificates ./manager/dispatcher ./manager/peers ./manager/secrets \
