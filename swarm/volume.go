@@ -31,7 +31,7 @@ type KeptVolume struct {
 	Standby  StandbyCopy `cbor:"170,keyasint,omitzero"`
 	Failover Failover    `cbor:"171,keyasint,omitzero"`
 
-	// EarlierStandby is the copy on a former standby node, while it is the newest one of a lost volume that can be read.
+	// EarlierStandby is the copy on a former standby node that is down, or that has the best copy of a lost volume.
 	EarlierStandby StandbyCopy `cbor:"172,keyasint,omitzero" json:",omitzero"`
 }
 

@@ -56,7 +56,7 @@ func (s Snapshot) removalWarning(list copies.List, c copies.Copy, references *ow
 		return text + "; run `gitswarm volume backup " + name + "`"
 	case len(live) == 0:
 		return fmt.Sprintf("the %s copy of volume %s was on %s, and the volume has no usable live copy", c.Kind, name, node)
-	case c.Kind == copies.Standby:
+	case c.FailsOver():
 		return fmt.Sprintf("the standby copy of volume %s was on %s; the volume cannot fail over until another node has one", name, node)
 	}
 	return ""

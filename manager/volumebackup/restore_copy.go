@@ -79,6 +79,7 @@ func (c chooser) find(id string) (copies.Copy, error) {
 	for _, narrower := range []func(copies.List) copies.List{
 		func(l copies.List) copies.List { return l.Named(id, c.request.Node) },
 		func(l copies.List) copies.List { return l.OfSlots(c.request.Slots) },
+		withoutSpareStandby,
 	} {
 		if left := narrower(named); len(left) > 0 {
 			named = left
@@ -100,6 +101,12 @@ func (c chooser) find(id string) (copies.Copy, error) {
 		return named[0], nil
 	}
 	return named[0], checkReachable(c.view, named[0])
+}
+
+// withoutSpareStandby leaves out the copy on a former standby node, unless it is the only standby copy that can be read.
+func withoutSpareStandby(l copies.List) copies.List {
+	current := slices.ContainsFunc(l, func(c copies.Copy) bool { return c.FailsOver() && c.Reachable })
+	return l.Where(func(c copies.Copy) bool { return c.Kind != copies.Standby || c.FailsOver() || c.Reachable && !current })
 }
 
 // backupNamed returns the backup with an ID, unless it cannot be read now.

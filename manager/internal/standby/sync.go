@@ -130,12 +130,31 @@ func (c *Controller) sync(ctx context.Context, g Group, m *memory) error {
 		warning = fmt.Sprintf("a failover to %s would depend on the registry: %s", hostname(c.Store.View(), to), describe(c.Store.View(), err))
 	}
 	complete := quiet && !c.writtenSince(c.Store.View(), g, began) && c.Store.Speaks(swarm.EpochLevel)
+	if err := c.rememberReplaced(ctx, g, to); err != nil {
+		return err
+	}
 	return c.record(ctx, g, func(v swarm.KeptVolume, s *swarm.StandbyCopy) {
 		*s = swarm.StandbyCopy{
 			Node: to, Taken: result.Taken, Sent: result.Sent, Pause: result.Pause, Relayed: result.Relayed,
 			Attempted: began, Problem: warning, Stamp: v.Stamp, Policy: g.Policy, Complete: complete,
 		}
 	})
+}
+
+// rememberReplaced keeps the copies of a standby node that is down on the list when another node takes its role.
+// They can then be chosen as soon as it returns, which is before the sweeper has looked at its disk.
+func (c *Controller) rememberReplaced(ctx context.Context, g Group, to swarm.NodeID) error {
+	for _, v := range g.Volumes {
+		old := v.Standby
+		if !old.Usable() || old.Node == to || !isLost(c.Store.View(), old.Node) || !c.Store.Speaks(swarm.ChangeLevel) {
+			continue
+		}
+		earlier := swarm.StandbyCopy{Node: old.Node, Taken: old.Taken, Stamp: old.Stamp}
+		if err := c.propose(ctx, store.UpdateStandby{Node: v.Node, Volumes: []swarm.VolumeID{v.ID}, Earlier: &earlier}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // recordFailure records why a sync failed, and returns that error.
