@@ -179,7 +179,9 @@ func failsOver(view *store.View, request control.RestoreRequest, job restoreJob)
 	home, member := view.Node(from.Record.Node)
 	whole := len(job.next) == 0 && (job.Slots == "" || job.Slots == from.Slots)
 	elsewhere := request.Node != "" && request.Node != from.Node
-	return from.FailsOver() && from.Volume == job.Volume && (!member || home.State == swarm.NodeDown) && whole && !elsewhere
+	ownStandby := from.FailsOver() && from.Volume == job.Volume
+	homeLost := !member || home.State == swarm.NodeDown
+	return ownStandby && homeLost && whole && !elsewhere
 }
 
 // readFrom makes a job from newJob read a copy of any kind.
