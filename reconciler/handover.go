@@ -15,6 +15,10 @@ type Handovers struct {
 	Receivers      map[string][]string // within the stack, by giver
 	Displaced      []string            // services of a removed stack that stop first, because another stack takes their data
 
+	// Gives means that another stack takes a claim from this one. If this stack has to go first, there is no wait,
+	// but it still serves the claim until then.
+	Gives bool
+
 	// Givers has, for a service that takes a domain from another stack, a healthy task that serves the domain so far.
 	Givers map[string]swarm.TaskID
 

@@ -40,7 +40,7 @@ func (p *Placer) Handovers(view *store.View, stack reconciler.View) (result reco
 			result.Receivers[giver.Name] = append(result.Receivers[giver.Name], receiver.Name)
 		}
 	}
-	result.Givers = h.servingGivers(added)
+	result.Givers, result.Gives = h.servingGivers(added), len(h.outgoing(dropped...)) > 0
 	givers := h.awaitedGivers(added)
 	waits, displaced := h.awaitedReceivers(dropped, wanted, next)
 	waits, result.Displaced = append(waits, givers...), displaced
