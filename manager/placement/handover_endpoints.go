@@ -176,7 +176,8 @@ func (h *handovers) dueAfter(decision swarm.Decision) func(move, bool) bool {
 		case converged, !h.isActive(m.from.service):
 			return true
 		case !dropped:
-			return able
+			sharesDomain := m.to.host != "" && m.from.service.Stack() != m.to.service.Stack()
+			return able && (!sharesDomain || outage || !rollout.Turned.IsZero() || proven()[m.to.service.Name()])
 		case m.from.service.Stack() == m.to.service.Stack():
 			if skipsMonitor := outage || !rollout.Turned.IsZero(); serves && skipsMonitor {
 				return true
