@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -22,6 +23,7 @@ import (
 //	… and what came after it failed for good        yes      ends: failed
 //	a healthy task whose node does not answer       unknown  goes on
 //	a task that is not healthy yet, or none         no       goes on
+//	… and whose data was on a removed node          no       ends: failed
 //	a task that ended and is restarted              no       goes on
 //	a task that ended for good, and failed          no       ends: failed
 //	a task that ended for good, as it may           yes      is done
@@ -163,17 +165,29 @@ func (s Snapshot) nameOf(task swarm.Task) string {
 // restartTime is how long after an end its successor is there at the latest.
 const restartTime = 2 * time.Second
 
-// gaveUp reports whether the newest task ended by itself and nothing follows it.
+// gaveUp reports whether the newest task ended by itself and nothing follows it, or cannot start at all.
 func (w wanted) gaveUp(line []swarm.Task) bool {
 	if len(line) == 0 || w.rolls || w.restarts {
 		return false
 	}
 	newest := line[len(line)-1]
 	if !endedByItself(newest) || newest.Status.Cause == swarm.CauseEnvironment {
-		return false
+		return w.isStranded(newest)
 	}
 	settled := w.shot.Now.Sub(newest.Status.Since) > restartTime
 	return settled && (w.Restart.Condition == swarm.RestartNone || w.Restart.MaxAttempts > 0)
+}
+
+// isStranded reports whether a task waits for data that was on a removed node, and that nothing is bringing back.
+func (w wanted) isStranded(t swarm.Task) bool {
+	if t.Node != "" || !t.Status.State.Live() {
+		return false
+	}
+	ids := namedVolumes(w.id.Stack(), w.Service, false)
+	return slices.ContainsFunc(w.shot.Volumes, func(v swarm.KeptVolume) bool {
+		lost := v.Current() && v.Node != "" && w.shot.node(v.Node).ID == "" && v.Standby.Node == ""
+		return lost && v.Slots.Has(t.Slot) && slices.Contains(ids, v.ID) && w.shot.holdOn(v) == ownership.Hold{}
+	})
 }
 
 func endedByItself(t swarm.Task) bool {
