@@ -32,7 +32,7 @@ func Proven(view View, now time.Time) map[string]bool {
 	s, proven := newStep(view, now), make(map[string]bool)
 	s.verify()
 	for _, sv := range s.services {
-		proven[sv.name] = sv.want != nil && s.isProven(sv)
+		proven[sv.name] = sv.want != nil && s.isProven(sv) && s.failedVerification(sv) == nil
 	}
 	return proven
 }

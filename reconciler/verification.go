@@ -279,10 +279,11 @@ func (s *step) blameEnvironment() {
 func persists(v swarm.Verification) bool { return v.Persists }
 
 // stillFails reports whether the requests that failed the last rollout keep failing. Another attempt could not be
-// judged then. No node watches a route that another stack still serves, so only a commit or a retry helps there.
+// judged then. No node watches a route that another service still has, so only a commit or a retry helps there.
 func (s *situation) stillFails() bool {
+	awaitsRoute := s.recovering() && (s.awaitsPeer() || len(s.view.Handovers.Receivers) > 0)
 	return slices.ContainsFunc(s.rollout.Verifications, func(v swarm.Verification) bool {
-		return (v.Failure != "" || v.Persists) && (s.reportedFailing(v.Service) || s.recovering() && s.awaitsPeer())
+		return (v.Failure != "" || v.Persists) && (s.reportedFailing(v.Service) || awaitsRoute)
 	})
 }
 
