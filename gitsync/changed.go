@@ -43,6 +43,8 @@ type walker struct {
 	visit func(path string, entry Entry) error
 	once  map[plumbing.Hash]bool // folders that need no second visit; nil: all do
 	seen  int
+
+	unbounded bool // the tree has passed the limit of files as a difference from another
 }
 
 // walk visits each entry of t that other does not have in the same way at the
@@ -85,7 +87,7 @@ func (w *walker) folder(at string, id, beside plumbing.Hash) error {
 	}
 
 	for _, entry := range entries {
-		if w.seen++; w.seen > maxFiles {
+		if w.seen++; w.seen > maxFiles && !w.unbounded {
 			return w.tree.tooManyFiles()
 		}
 		if err := w.ctx.Err(); err != nil {

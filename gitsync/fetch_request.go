@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/go-git/go-git/v5/plumbing"
@@ -32,47 +33,24 @@ type session interface {
 	close()
 }
 
-// fetchRequest asks for commits with their history up to depth, given what is kept.
-func fetchRequest(adv *packp.AdvRefs, wants []plumbing.Hash, depth packp.DepthCommits, have plumbing.Hash) (*packp.UploadPackRequest, []byte, error) {
-	request := packp.NewUploadPackRequest()
-	request.Wants = wants
-	for _, c := range []capability.Capability{capability.OFSDelta, capability.Shallow, capability.NoProgress} {
-		if adv.Capabilities.Supports(c) {
-			if err := request.Capabilities.Set(c); err != nil {
-				return nil, nil, err
-			}
-		}
-	}
-	if err := setCapabilities(request.Capabilities, adv.Capabilities, have.IsZero()); err != nil {
-		return nil, nil, err
-	}
-	if adv.Capabilities.Supports(capability.Shallow) {
-		request.Depth = depth
-		if !have.IsZero() {
-			request.Shallows = []plumbing.Hash{have}
-		}
-	}
-	if !have.IsZero() {
-		request.Haves = []plumbing.Hash{have}
-	}
-
-	text, err := encodeRequest(request)
-	return request, text, err
+// A wish is what a fetch asks for.
+type wish struct {
+	wants  []plumbing.Hash
+	depth  packp.DepthCommits // of the wanted commits' history; 0 if files are wanted
+	haves  []plumbing.Hash    // commits that are kept, without their history
+	filter packp.Filter       // optional: what to leave out
 }
 
-// historyRequest asks for commits and as many before each, without files if light is set.
-func historyRequest(adv *packp.AdvRefs, depth packp.DepthCommits, light bool, tips []plumbing.Hash) (*packp.UploadPackRequest, []byte, error) {
+// fetchRequest encodes a wish, as far as the server supports it.
+func fetchRequest(adv *packp.AdvRefs, w wish) (*packp.UploadPackRequest, []byte, error) {
 	request := packp.NewUploadPackRequest()
-	for _, tip := range tips {
-		request.Wants = append(request.Wants, asked(adv, tip))
-	}
+	request.Wants, request.Haves, request.Filter = slices.Clone(w.wants), slices.Clone(w.haves), w.filter // encoding sorts them
 	chosen := []capability.Capability{capability.OFSDelta, capability.NoProgress}
-	if adv.Capabilities.Supports(capability.Shallow) {
-		request.Depth = depth
+	if adv.Capabilities.Supports(capability.Shallow) && w.depth > 0 {
+		request.Depth, request.Shallows = w.depth, slices.Clone(w.haves)
 		chosen = append(chosen, capability.Shallow)
 	}
-	if light {
-		request.Filter = packp.FilterTreeDepth(0)
+	if w.filter != "" {
 		chosen = append(chosen, capability.Filter)
 	}
 	for _, c := range chosen {
@@ -82,11 +60,29 @@ func historyRequest(adv *packp.AdvRefs, depth packp.DepthCommits, light bool, ti
 			}
 		}
 	}
-	if err := setCapabilities(request.Capabilities, adv.Capabilities, true); err != nil {
+	if err := setCapabilities(request.Capabilities, adv.Capabilities, len(w.haves) == 0); err != nil {
 		return nil, nil, err
 	}
 	text, err := encodeRequest(request)
 	return request, text, err
+}
+
+// requestPack sends a wish, and passes the server's pack to use.
+func requestPack(with session, adv *packp.AdvRefs, w wish, use func(io.Reader) error) error {
+	request, text, err := fetchRequest(adv, w)
+	if err != nil {
+		return err
+	}
+	answer, err := with.ask(text)
+	if err != nil {
+		return err
+	}
+	defer answer.Close()
+	pack, err := packIn(answer, request)
+	if err != nil {
+		return err
+	}
+	return use(pack)
 }
 
 func encodeRequest(request *packp.UploadPackRequest) ([]byte, error) {

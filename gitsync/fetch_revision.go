@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 
 	"github.com/go-git/go-git/v5/plumbing"
 	"github.com/go-git/go-git/v5/plumbing/protocol/packp"
@@ -37,13 +38,8 @@ func (r *remote) fetchAncestor(ctx context.Context, id plumbing.Hash) (commit *C
 	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
 	defer cancel()
 	defer recovered(&err)
-	r.store.mu.Lock()
-	defer r.store.mu.Unlock()
-	if err := r.store.open(); err != nil {
-		return nil, err
-	}
-	if r.store.head == id {
-		return r.store.objects.commit(r.branch, id)
+	if commit, err := r.kept(swarm.NewRevision(r.branch, id.String())); !errors.Is(err, fs.ErrNotExist) {
+		return commit, err
 	}
 	for _, depth := range fetchDepths {
 		if commit, err = r.receiveAncestor(ctx, id, depth); err == nil {
@@ -53,33 +49,16 @@ func (r *remote) fetchAncestor(ctx context.Context, id plumbing.Hash) (commit *C
 	return commit, err
 }
 
-// receiveAncestor replaces the store's objects with the branch's history, if that contains the commit.
+// receiveAncestor fetches the branch's history, and holds the commit if that contains it.
 func (r *remote) receiveAncestor(ctx context.Context, id plumbing.Hash, depth packp.DepthCommits) (*Commit, error) {
-	conn, err := r.dial(ctx)
+	conn, adv, err := r.connect(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer conn.close()
-	adv, err := conn.refs()
-	if err != nil {
-		return nil, err
-	}
 	branch, tip, err := pickBranch(adv, nil, r.branch)
 	if err != nil {
 		return nil, err
 	}
-	request, body, err := historyRequest(adv, depth, false, []plumbing.Hash{tip})
-	if err != nil {
-		return nil, err
-	}
-	response, err := conn.ask(body)
-	if err != nil {
-		return nil, err
-	}
-	defer response.Close()
-	pack, err := packIn(response, request)
-	if err != nil {
-		return nil, err
-	}
-	return r.store.add(ctx, pack, r.maxPack, branch, id, true)
+	return r.receive(ctx, conn, adv, r.wishFor(adv, []plumbing.Hash{asked(adv, tip)}, depth), arrival{branch: branch, commit: id})
 }

@@ -149,13 +149,16 @@ func (t *Tree) borrow(base func() (*Commit, error)) error {
 		return fmt.Errorf("%s: %w", lacks, err)
 	}
 	for _, id := range t.objects.borrowed { // unlike read, any does not take a wrong ID for damage to the source's objects
-		if kind, _, err := from.Tree.objects.any(id, maxFolder); err != nil || kind != plumbing.TreeObject {
+		if kind, _, err := from.Tree.objects.any(id, maxFolder); err != nil || kind != plumbing.TreeObject || !from.Tree.mayLend(id) {
 			return errors.New(lacks)
 		}
 	}
 	t.objects.beside, t.elsewhere = []*objects{from.Tree.objects}, from.Tree.elsewhere
 	return nil
 }
+
+// mayLend reports whether an object belongs to the tree's source. A store also has those of pull requests.
+func (t *Tree) mayLend(id plumbing.Hash) bool { return t.held == nil || t.held()[id] }
 
 func (o *objects) writeFile(path string, made object.TreeEntry) (object.TreeEntry, error) {
 	info, err := os.Lstat(path)

@@ -25,6 +25,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"time"
 
@@ -52,13 +53,13 @@ type Syncer struct {
 	log     *slog.Logger
 	poll    time.Duration
 	maxPack int64
-	facts   *objectCache // of all stores: several may be of one repository
+	facts   *objectCache // of all stores
 
 	testRepository string // if set, the local repository that is polled for every source
 
 	mu      sync.Mutex
 	stores  map[string]*store        // by folder
-	large   map[string]*largeServer  // by folder of the store
+	large   map[string]*largeServer  // by holderName
 	watched map[string]watchedSource // likewise
 }
 
@@ -104,7 +105,7 @@ func New(c Config) *Syncer {
 // an URL or a credential that nobody could use.
 func (s *Syncer) Watch(ctx context.Context, source swarm.Source, credential swarm.Credential, nudge <-chan struct{}, report func(Report)) error {
 	s.mu.Lock()
-	s.watched[storeName(source)] = watchedSource{source, credential, ctx}
+	s.watched[holderName(source)] = watchedSource{source, credential, ctx}
 	s.mu.Unlock()
 	return s.watch(ctx, source, credential, nudge, report, nil)
 }
@@ -131,11 +132,10 @@ func (s *Syncer) watch(ctx context.Context, source swarm.Source, credential swar
 }
 
 // Fetch reads the newest commit of a source's branch once. Whoever fetches something else than
-// what the source follows gives it an ID of its own, which begins with the source's: objects are
-// kept by that, until Sweep. The credential is used only for submodules that the commit
+// what the source follows gives it an ID of its own, which begins with the source's: Commit then
+// opens the result only for that ID. The credential is used only for submodules that the commit
 // source.Status.Head names too.
 func (s *Syncer) Fetch(ctx context.Context, source swarm.Source, credential swarm.Credential) (*Commit, error) {
-	s.seedStore(source)
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	var first Report
@@ -173,35 +173,44 @@ func (s *Syncer) Commit(source swarm.Source, revision swarm.Revision) (*Commit, 
 	return commit, nil
 }
 
-// Sweep removes the kept objects of every source that is not in keep, and of submodules that
-// have not been read for a long time.
+// Sweep removes the objects that no source in keep needs, unless they were fetched within the last hour for
+// another ID of the same repository. It also removes submodules that have not been read for a long time.
 func (s *Syncer) Sweep(keep []swarm.Source) error {
 	kept := map[string]bool{}
 	for _, source := range keep {
-		kept[storeName(source)] = true
+		kept[holderName(source)], kept[repositoryName(source)] = true, true
 	}
+	stores, err := s.removeFolders(kept)
+	for _, store := range stores {
+		err = errors.Join(err, store.sweep(context.Background(), kept))
+	}
+	return err
+}
 
+// removeFolders removes what is not named in kept, and returns the stores of the remaining repositories.
+func (s *Syncer) removeFolders(kept map[string]bool) (remaining []*store, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	maps.DeleteFunc(s.watched, func(name string, w watchedSource) bool { return !kept[name] && w.ctx.Err() != nil })
+	maps.DeleteFunc(s.large, func(name string, _ *largeServer) bool { return !kept[name] })
 
 	entries, err := os.ReadDir(s.dir)
 	if errors.Is(err, os.ErrNotExist) {
-		return nil
+		return nil, nil
 	}
 	if err != nil {
-		return fmt.Errorf("sweep %s: %w", s.dir, err)
+		return nil, fmt.Errorf("sweep %s: %w", s.dir, err)
 	}
-
-	var problems []error
 	for _, entry := range entries {
-		if !kept[entry.Name()] && !keepSubmodule(entry, kept) {
-			delete(s.stores, entry.Name())
-			delete(s.large, entry.Name())
-			problems = append(problems, os.RemoveAll(filepath.Join(s.dir, entry.Name())))
+		switch name := entry.Name(); {
+		case !kept[name] && !keepSubmodule(entry, kept):
+			delete(s.stores, name)
+			err = errors.Join(err, os.RemoveAll(filepath.Join(s.dir, name)))
+		case strings.HasPrefix(name, repositoryPrefix) && s.stores[name] != nil:
+			remaining = append(remaining, s.stores[name])
 		}
 	}
-	return errors.Join(problems...)
+	return remaining, err
 }
 
 // origin is where a source's commits come from.
@@ -270,30 +279,36 @@ func (s *Syncer) open(source swarm.Source, credential swarm.Credential) (linkedO
 func (s *Syncer) largeServer(source swarm.Source, where location) *largeServer {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	name := storeName(source)
+	name := holderName(source)
 	server, there := s.large[name]
 	if !there {
-		server = newLargeServer(where, largeFolder(s.dir, name), s.keyring, newGuardedTransport(where.hostname(), dialguard.IsLocal))
+		server = newLargeServer(where, largeFolder(s.dir, repositoryName(source)), s.keyring, newGuardedTransport(where.hostname(), dialguard.IsLocal))
 		s.large[name] = server
 	}
 	return server
 }
 
-// storeName is the folder of a source's objects: another URL is another folder.
-func storeName(source swarm.Source) string {
+// holderName identifies a source, or an ID that is derived from one, within a store.
+func holderName(source swarm.Source) string {
 	sum := sha256.Sum256([]byte(string(source.ID) + "\x00" + source.URL))
 	return hex.EncodeToString(sum[:16])
 }
 
-// store returns the one store of a source, so that two watches of it (one
-// ending, one beginning) never write at once.
-func (s *Syncer) store(source swarm.Source) *store { return s.storeIn(storeName(source)) }
+const repositoryPrefix = "repository-"
+
+// repositoryName is the folder of the store that all sources with one URL share.
+func repositoryName(source swarm.Source) string {
+	sum := sha256.Sum256([]byte(source.URL))
+	return repositoryPrefix + hex.EncodeToString(sum[:16])
+}
+
+func (s *Syncer) store(source swarm.Source) *store { return s.storeIn(repositoryName(source)) }
 
 func (s *Syncer) storeIn(folder string) *store {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.stores[folder] == nil {
-		s.stores[folder] = &store{dir: filepath.Join(s.dir, folder), keyring: s.keyring, facts: s.facts}
+		s.stores[folder] = newStore(filepath.Join(s.dir, folder), s.keyring, s.facts)
 	}
 	return s.stores[folder]
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"path/filepath"
 
 	"github.com/go-git/go-git/v5/plumbing"
 
@@ -52,12 +51,10 @@ func (r *remote) before(ctx context.Context, id plumbing.Hash, visit func(histor
 	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
 	defer cancel()
 	defer recovered(&err)
-	r.store.mu.Lock()
-	defer r.store.mu.Unlock()
-	if err := r.store.open(); err != nil {
+	fetcher, err := r.newHistoryFetcher()
+	if err != nil {
 		return err
 	}
-	fetcher := historyFetcher{remote: r, dir: filepath.Join(r.store.dir, "history")}
 	defer os.RemoveAll(fetcher.dir)
 
 	for _, depth := range fetchDepths {

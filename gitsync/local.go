@@ -107,7 +107,7 @@ func (l *local) read(ctx context.Context, known swarm.Revision) (commit *Commit,
 	if commit, err = l.objects.commit(branch, id); err != nil {
 		return nil, err
 	}
-	if err := commit.Tree.check(ctx, l.last); err != nil {
+	if err := commit.Tree.check(ctx, l.last, false); err != nil {
 		return nil, err
 	}
 	commit.Tag = l.objects.tag(ref, id)

@@ -29,7 +29,7 @@ type Merged struct {
 }
 
 // Merge merges the head of a source's branch into the given target branch, in memory. Fetched
-// objects are stored under the source's ID, so a caller that fetches an untracked branch must use a
+// commits are held under the source's ID, so a caller that fetches an untracked branch must use a
 // separate ID, as with Fetch.
 func (s *Syncer) Merge(ctx context.Context, source swarm.Source, credential swarm.Credential, into string) (*Merged, error) {
 	theirs, err := s.Fetch(ctx, source, credential)

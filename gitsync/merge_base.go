@@ -77,6 +77,11 @@ func (o *objects) history(limit int, from ...merge.ID) (history, error) {
 // parents returns all parents of a commit. It reads only the headers, because it is called for
 // every commit of a long history. The caller must hold mu.
 func (o *objects) parents(id plumbing.Hash) (parents []merge.ID, err error) {
+	if other := o.owner(id); other != nil {
+		other.mu.Lock()
+		defer other.mu.Unlock()
+		return other.parents(id)
+	}
 	defer recovered(&err)
 	o.closeSoon()
 	commit, err := o.git.EncodedObject(plumbing.CommitObject, id)

@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 
 	"github.com/go-git/go-git/v5/plumbing"
 	"github.com/go-git/go-git/v5/plumbing/protocol/packp"
-	"github.com/go-git/go-git/v5/plumbing/protocol/packp/capability"
 
 	"github.com/gitswarm/gitswarm/gitsync/merge"
 )
@@ -17,20 +17,24 @@ import (
 // fetchDepths are the depths of the successive shallow fetches made when searching the history.
 var fetchDepths = []packp.DepthCommits{50, 1_000, 20_000}
 
-// sinceFork finds the merge base by fetching history from the remote. It fetches the commits
-// without their files if the server supports both partial clone filters and fetching a commit by
-// ID. Other servers send the files of every commit in the history.
+// historyPrefix begins the names of a store's temporary directories.
+const historyPrefix = "history-"
+
+// sinceFork finds the merge base among the stored commits, or else by fetching history from the remote. It
+// fetches the commits without their files if the server supports both partial clone filters and fetching a
+// commit by ID. Other servers send the files that the history has changed.
 func (r *remote) sinceFork(ctx context.Context, theirs, ours *Commit, use func(base *Commit) error) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
 	defer cancel()
 	defer recovered(&err)
-	r.store.mu.Lock()
-	defer r.store.mu.Unlock()
-	if err := r.store.open(); err != nil {
+	fetcher, err := r.newHistoryFetcher()
+	if err != nil {
 		return err
 	}
-	fetcher := historyFetcher{remote: r, dir: filepath.Join(r.store.dir, "history")}
 	defer os.RemoveAll(fetcher.dir)
+	if base := r.storedMergeBase(theirs, ours); base != nil {
+		return use(base)
+	}
 
 	id, err := fetcher.mergeBase(ctx, theirs, ours)
 	if err != nil {
@@ -48,14 +52,39 @@ func (r *remote) sinceFork(ctx context.Context, theirs, ours *Commit, use func(b
 	return use(base)
 }
 
-// historyFetcher fetches commit history from a remote into a temporary directory. The store's lock
-// must be held while it is in use.
+// storedMergeBase returns the merge base if the store has it and the commits that lead to it, or else nil.
+func (r *remote) storedMergeBase(theirs, ours *Commit) *Commit {
+	known, err := r.store.objects.history(maxHistory, theirs.id(), ours.id())
+	if err != nil {
+		return nil
+	}
+	bases, certain := merge.Bases(known, theirs.id(), ours.id())
+	if !certain || len(bases) == 0 || !r.store.state.Load().has(bases[0], true) {
+		return nil
+	}
+	base, _ := r.store.objects.commit("", bases[0])
+	return base
+}
+
+// historyFetcher fetches commit history from a remote into a temporary directory, which its user removes.
 type historyFetcher struct {
 	*remote
 	dir            string
 	objects        *objects
 	filtered       bool // the last fetch requested commits without files
 	filterRejected bool // a filtered fetch failed; do not try another
+	havesRejected  bool // a fetch of only the differences failed
+}
+
+func (r *remote) newHistoryFetcher() (*historyFetcher, error) {
+	if err := r.open(); err != nil {
+		return nil, err
+	}
+	dir, err := os.MkdirTemp(r.store.dir, historyPrefix)
+	if err != nil {
+		return nil, fmt.Errorf("store history: %w", err)
+	}
+	return &historyFetcher{remote: r, dir: dir}, nil
 }
 
 func (p *historyFetcher) mergeBase(ctx context.Context, theirs, ours *Commit) (plumbing.Hash, error) {
@@ -75,6 +104,10 @@ func (p *historyFetcher) read(ctx context.Context, depth packp.DepthCommits, tip
 		p.filterRejected = true // a server may advertise filters but reject this one
 		err = p.receive(ctx, depth, tips...)
 	}
+	if err != nil && !p.havesRejected && ctx.Err() == nil {
+		p.havesRejected = true
+		err = p.receive(ctx, depth, tips...)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -88,42 +121,31 @@ func (p *historyFetcher) read(ctx context.Context, depth packp.DepthCommits, tip
 // receive fetches a packfile with the history of the given commits. It replaces the previously
 // fetched packfile.
 func (p *historyFetcher) receive(ctx context.Context, depth packp.DepthCommits, tips ...plumbing.Hash) error {
-	conn, err := p.dial(ctx)
+	conn, adv, err := p.connect(ctx)
 	if err != nil {
 		return err
 	}
 	defer conn.close()
-	adv, err := conn.refs()
-	if err != nil {
-		return err
+	w := wish{depth: depth}
+	if p.filtered = !p.filterRejected && servesPartial(adv); p.filtered {
+		w.filter = packp.FilterTreeDepth(0)
 	}
-	p.filtered = !p.filterRejected && adv.Capabilities.Supports(capability.Filter) && givesAny(adv)
-	request, body, err := historyRequest(adv, depth, p.filtered, tips)
-	if err != nil {
-		return err
+	for _, tip := range tips {
+		w.wants = append(w.wants, asked(adv, tip))
+		if !p.filtered && !p.havesRejected && p.store.state.Load().has(tip, false) {
+			w.haves = append(w.haves, tip)
+		}
 	}
-	resp, err := conn.ask(body)
-	if err != nil {
-		return err
-	}
-	defer resp.Close()
-	pack, err := packIn(resp, request)
-	if err != nil {
-		return err
-	}
-
 	packs := filepath.Join(p.dir, "objects", "pack")
-	if err := errors.Join(os.RemoveAll(p.dir), os.MkdirAll(packs, 0o700)); err != nil {
+	if err := errors.Join(os.RemoveAll(packs), os.MkdirAll(packs, 0o700)); err != nil {
 		return fmt.Errorf("store history: %w", err)
 	}
-	noBases := func(plumbing.Hash) (plumbing.ObjectType, []byte, error) {
-		return plumbing.InvalidObject, nil, plumbing.ErrObjectNotFound
-	}
-	if err := receivePack(ctx, p.store.keyring, packs, pack, p.maxPack, noBases); err != nil {
-		return err
-	}
 	p.objects = openObjects(openSealed(p.dir, p.store.keyring), storeRemedy)
-	return nil
+	p.objects.beside = []*objects{p.store.objects}
+	return requestPack(conn, adv, w, func(sent io.Reader) error {
+		_, err := receivePack(ctx, p.store.keyring, packs, sent, p.maxPack, p.store.deltaBase)
+		return err
+	})
 }
 
 // commit opens a commit from the fetched history. If the history was fetched without files, it
@@ -132,14 +154,10 @@ func (p *historyFetcher) commit(ctx context.Context, id plumbing.Hash) (*Commit,
 	if !p.filtered {
 		return p.objects.commit("", id)
 	}
-	conn, err := p.dial(ctx)
+	conn, adv, err := p.connect(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer conn.close()
-	adv, err := conn.refs()
-	if err != nil {
-		return nil, err
-	}
 	return p.advance(ctx, conn, adv, byItself, id, "", true)
 }

@@ -43,6 +43,7 @@ type objects struct {
 
 	borrowed []plumbing.Hash // of an upload: the trees that it only names
 
+	promisor *store       // optional; fetches the files that partial commits lack
 	external ObjectReader // optional; replaces git
 	indexed  bool         // every pack has passed pack.Index, which limits delta bases
 
@@ -127,6 +128,10 @@ func (o *objects) closeSoon() {
 func (o *objects) refresh() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	o.refreshLocked()
+}
+
+func (o *objects) refreshLocked() {
 	_ = o.git.Close() // the files were only read
 	o.recent.Clear()  // like open packs, its objects would keep the old indexes in memory
 	o.git.Reindex()
@@ -135,6 +140,11 @@ func (o *objects) refresh() {
 // read returns the content of an object of at most limit bytes. The size is
 // looked at before the content.
 func (o *objects) read(kind plumbing.ObjectType, id plumbing.Hash, limit int64) ([]byte, error) {
+	if kind == plumbing.BlobObject {
+		if err := o.provide(id); err != nil {
+			return nil, err
+		}
+	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.readLocked(kind, id, limit)
@@ -252,6 +262,9 @@ func (o *objects) checkBases(id plumbing.Hash) error {
 
 // size returns how long an object is, without reading it.
 func (o *objects) size(id plumbing.Hash) (size int64, err error) {
+	if err := o.provide(id); err != nil {
+		return 0, err
+	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	defer recovered(&err)

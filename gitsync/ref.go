@@ -74,6 +74,21 @@ func (o *objects) tag(id, commit plumbing.Hash) []byte {
 	return tag
 }
 
+// tagChain returns an annotated tag and the tags that it leads to. The ID may be zero.
+func (o *objects) tagChain(id plumbing.Hash) (tags []plumbing.Hash) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for !id.IsZero() && len(tags) < maxTags {
+		tag, err := o.load(plumbing.TagObject, id, maxCommit)
+		if err != nil {
+			break
+		}
+		line, _, _ := bytes.Cut(bytes.TrimPrefix(tag, []byte("object ")), []byte("\n"))
+		tags, id = append(tags, id), plumbing.NewHash(string(line))
+	}
+	return tags
+}
+
 // asked is the object by which a server gives a commit. It need not give one that
 // only an annotated tag leads to, but gives the tag, and the commit with it.
 func asked(adv *packp.AdvRefs, commit plumbing.Hash) plumbing.Hash {

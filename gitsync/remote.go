@@ -5,16 +5,20 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"maps"
 	"net/http"
+	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/go-git/go-git/v5/plumbing"
 	"github.com/go-git/go-git/v5/plumbing/protocol/packp"
 	"github.com/go-git/go-git/v5/plumbing/protocol/packp/capability"
 
+	"github.com/gitswarm/gitswarm/gitsync/internal/repack"
 	"github.com/gitswarm/gitswarm/gitsync/pack"
 	"github.com/gitswarm/gitswarm/internal/githubapp"
 	"github.com/gitswarm/gitswarm/internal/util/prose"
@@ -25,7 +29,10 @@ import (
 type remote struct {
 	where   location
 	branch  string
+	path    string // whose files are needed first; "" for all
 	store   *store
+	holder  string // under which the store keeps its commits
+	former  string // the folder in which release 0.4 kept them
 	maxPack int64
 	dial    func(ctx context.Context) (session, error)
 	idle    func() // lets go of connections
@@ -39,7 +46,10 @@ func newRemote(s *Syncer, source swarm.Source, where location, credential swarm.
 	if where.scheme == schemeHTTP && (credential.Password != "" || credential.GitHubAppID != "") && !loopback(where.url.Hostname()) {
 		s.log.Warn("credentials sent unencrypted", "source", source.ID, "host", where.host)
 	}
-	r := &remote{where: where, branch: source.Branch, store: s.store(source), maxPack: s.maxPack}
+	r := &remote{
+		where: where, branch: source.Branch, path: partialPath(source.Path), maxPack: s.maxPack,
+		store: s.store(source), holder: holderName(source), former: filepath.Join(s.dir, holderName(source)),
+	}
 	r.dialWith(newHTTPClient(), credential)
 	return r
 }
@@ -71,19 +81,32 @@ func (r *remote) moved() <-chan struct{} { return nil }
 
 func (r *remote) close() { r.idle() }
 
+// open opens the store.
+func (r *remote) open() error {
+	if err := r.store.open(); err != nil {
+		return err
+	}
+	r.store.migrate(r.holder, r.former)
+	return nil
+}
+
 func (r *remote) kept(revision swarm.Revision) (*Commit, error) {
-	objects, err := r.store.forReading()
+	if err := r.open(); err != nil {
+		return nil, err
+	}
+	id, m := plumbing.NewHash(revision.Commit()), r.store.state.Load()
+	if !m.holds(r.holder, id) {
+		return nil, fmt.Errorf("commit %s is not cached: %w", id, fs.ErrNotExist)
+	}
+	commit, err := r.store.objects.commit(revision.Branch(), id)
 	if err != nil {
 		return nil, err
 	}
-	id := plumbing.NewHash(revision.Commit())
-	if objects == nil || id.IsZero() {
-		return nil, fmt.Errorf("commit %s is not cached: %w", id, fs.ErrNotExist)
-	}
-	if there, err := objects.has(id); err != nil || !there {
-		return nil, fmt.Errorf("commit %s is not cached: %w", id, fs.ErrNotExist)
-	}
-	return objects.commit(revision.Branch(), id)
+	commit.Tree.held = sync.OnceValue(func() repack.Set {
+		all, _ := r.store.needed(context.Background(), &manifest{Holders: map[string]holding{r.holder: m.Holders[r.holder]}})
+		return all // empty if the store is damaged
+	})
+	return commit, nil
 }
 
 // sync asks the server for the branch, and for its commit if that is not kept.
@@ -97,11 +120,14 @@ func (r *remote) sync(ctx context.Context, known swarm.Revision, again bool) (co
 	}()
 	defer recovered(&err)
 
-	r.store.mu.Lock()
-	defer r.store.mu.Unlock()
-	if err := r.store.open(); err != nil {
+	if err := r.open(); err != nil {
 		return nil, err
 	}
+	cloned, err := r.store.awaitClone(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer cloned()
 
 	with, err := r.dial(ctx)
 	if err != nil {
@@ -116,79 +142,103 @@ func (r *remote) sync(ctx context.Context, known swarm.Revision, again bool) (co
 	if err != nil {
 		return nil, answered{err}
 	}
+	r.store.server.Store(r)
 	return r.advance(ctx, with, adv, branch, tip, known, again)
 }
 
 // advance gives the commit that the branch names, unless it is known.
-func (r *remote) advance(ctx context.Context, with session, adv *packp.AdvRefs, branch string, tip plumbing.Hash, known swarm.Revision, again bool) (*Commit, error) {
-	tag := advertisedTag(adv, r.branch)
-	withTag := func(commit *Commit, err error) (*Commit, error) {
-		if err == nil {
-			commit.Tag, r.lastTag = r.store.objects.tag(tag, tip), tag
-		}
-		return commit, err
-	}
-	whole := tip == r.store.head
-	switch {
-	case whole && swarm.NewRevision(branch, tip.String()) == known && tag == r.lastTag:
+func (r *remote) advance(ctx context.Context, with session, adv *packp.AdvRefs, branch string, tip plumbing.Hash, known swarm.Revision, again bool) (commit *Commit, err error) {
+	m, tag := r.store.state.Load(), advertisedTag(adv, r.branch)
+	held := m.holds(r.holder, tip)
+	if held && swarm.NewRevision(branch, tip.String()) == known && tag == r.lastTag {
 		return nil, nil
-	case whole && (tag.IsZero() || r.store.objects.tag(tag, tip) != nil):
-		return withTag(r.store.objects.commit(branch, tip))
-	case tip == r.refused && !again:
-		return nil, r.because // it would be the same again
 	}
-
-	commit, err := r.fetch(ctx, with, adv, branch, tip)
+	// Another holder's commit is used only if a ref names it. Otherwise the server decides whether to send it.
+	stored := (held || branch != byItself) && m.has(tip, r.path != "") && (tag.IsZero() || r.store.objects.tag(tag, tip) != nil)
+	if stored {
+		commit, err = r.add(ctx, arrival{branch: branch, commit: tip, tag: tag, partial: r.path != ""})
+	}
+	if !stored || err != nil {
+		if tip == r.refused && !again {
+			return nil, r.because // it would be the same again
+		}
+		commit, err = r.fetch(ctx, with, adv, branch, tip)
+	}
 	r.refused, r.because = plumbing.ZeroHash, nil
-	if errors.Is(err, pack.ErrRefused) {
+	if errors.Is(err, pack.ErrRefused) || errors.Is(err, ErrTooManyFiles) {
 		r.refused, r.because = tip, answered{err}
 		return nil, r.because
 	}
-	return withTag(commit, err)
+	if err != nil {
+		return nil, err
+	}
+	commit.Tag, r.lastTag = r.store.objects.tag(tag, tip), tag
+	return commit, nil
 }
 
-// fetch gets what is missing of a commit or, if that does not give a whole
-// commit, all of it.
+// fetch gets what is missing of a commit or, if that does not give a whole commit, all of it.
 func (r *remote) fetch(ctx context.Context, with session, adv *packp.AdvRefs, branch string, tip plumbing.Hash) (*Commit, error) {
-	if r.store.full() {
-		return r.receive(ctx, with, adv, branch, tip, plumbing.ZeroHash)
-	}
-	commit, err := r.receive(ctx, with, adv, branch, tip, r.store.head)
-	if err == nil || ctx.Err() != nil {
+	tag := advertisedTag(adv, r.branch)
+	wants, a := []plumbing.Hash{cmp.Or(tag, asked(adv, tip))}, arrival{branch: branch, commit: tip, tag: tag}
+	first := r.wishFor(adv, wants, 1)
+	commit, err := r.receive(ctx, with, adv, first, a)
+	askedForAll := len(first.haves) == 0 && first.filter == ""
+	if err == nil || ctx.Err() != nil || askedForAll || errors.Is(err, ErrTooManyFiles) {
 		return commit, err
 	}
-
-	anew, err := r.dial(ctx)
+	anew, adv, err := r.connect(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer anew.close()
-	if adv, err = anew.refs(); err != nil {
-		return nil, err
-	}
-	return r.receive(ctx, anew, adv, branch, tip, plumbing.ZeroHash)
+	return r.receive(ctx, anew, adv, wish{wants: wants, depth: 1}, a)
 }
 
-func (r *remote) receive(ctx context.Context, with session, adv *packp.AdvRefs, branch string, tip, have plumbing.Hash) (*Commit, error) {
-	return r.receiveFrom(ctx, with, adv, []plumbing.Hash{cmp.Or(advertisedTag(adv, r.branch), asked(adv, tip))}, 1, branch, tip, have)
+// wishFor asks for what the store lacks of some commits. Once it has a whole one, the differences are small.
+func (r *remote) wishFor(adv *packp.AdvRefs, wants []plumbing.Hash, depth packp.DepthCommits) wish {
+	m := r.store.state.Load()
+	w := wish{wants: wants, depth: depth, haves: m.haves(r.holder, false)}
+	if len(w.haves) == 0 && r.path != "" && servesPartial(adv) {
+		w.haves, w.filter = m.haves(r.holder, true), packp.FilterBlobNone()
+	}
+	return w
 }
 
-// receiveFrom stores the wanted commits with their history up to depth, which must contain tip.
-func (r *remote) receiveFrom(ctx context.Context, with session, adv *packp.AdvRefs, wants []plumbing.Hash, depth packp.DepthCommits, branch string, tip, have plumbing.Hash) (*Commit, error) {
-	request, text, err := fetchRequest(adv, wants, depth, have)
+// receive stores what a wish brings, which must include the arrival's commit.
+func (r *remote) receive(ctx context.Context, with session, adv *packp.AdvRefs, w wish, a arrival) (*Commit, error) {
+	name, err := r.download(ctx, with, adv, w)
 	if err != nil {
 		return nil, err
 	}
-	answer, err := with.ask(text)
+	a.packs, a.partial = []string{name}, w.filter != ""
+	repeats := len(w.haves) == 0 && len(r.store.state.Load().Packs) > 0
+	commit, err := r.add(ctx, a)
+	if repeats || len(r.store.state.Load().Packs) > maxPacks {
+		_ = r.store.compact(ctx) // a sweep tries again, and reports the error
+	}
+	return commit, err
+}
+
+// download writes the pack that a wish brings, and returns its name.
+func (r *remote) download(ctx context.Context, with session, adv *packp.AdvRefs, w wish) (name string, err error) {
+	err = requestPack(with, adv, w, func(sent io.Reader) (err error) {
+		name, err = r.store.receive(ctx, sent, r.maxPack)
+		return err
+	})
+	return name, err
+}
+
+// add holds a commit for this remote, with the files of its path.
+func (r *remote) add(ctx context.Context, a arrival) (*Commit, error) {
+	a.holder = r.holder
+	commit, err := r.store.add(ctx, a)
+	if err == nil && a.partial {
+		err = r.fetchPath(ctx, commit.Tree)
+	}
 	if err != nil {
 		return nil, err
 	}
-	defer answer.Close()
-	pack, err := packIn(answer, request)
-	if err != nil {
-		return nil, err
-	}
-	return r.store.add(ctx, pack, r.maxPack, branch, tip, have.IsZero())
+	return commit, nil
 }
 
 // place names the branch and the repository for people.

@@ -146,7 +146,7 @@ func TestFetchesAnewWhatTheDiskSpoilt(t *testing.T) {
 				f.commit(first)
 				f.stop()
 
-				files, err := filepath.Glob(filepath.Join(config.Dir, "*/g*/objects/pack/*."+ext))
+				files, err := filepath.Glob(filepath.Join(config.Dir, "*/objects/pack/*."+ext))
 				if err != nil || len(files) != 1 {
 					t.Fatalf("%q, %v", files, err)
 				}
@@ -173,7 +173,7 @@ func TestFetchesAnewWhatIsFoundSpoiltWhileItRuns(t *testing.T) {
 	f := follow(t, New(Config{Dir: dir}), server.source(), tokenCredential)
 	commit := f.commit(first)
 
-	files, _ := filepath.Glob(filepath.Join(dir, "*/g*/objects/pack/*.pack"))
+	files, _ := filepath.Glob(filepath.Join(dir, "*/objects/pack/*.pack"))
 	if err := os.Truncate(files[0], 30); err != nil {
 		t.Fatal(err)
 	}
@@ -194,7 +194,7 @@ func TestStaysSmallOverManyCommits(t *testing.T) {
 	r.push("zero", map[string]string{"a": "0", "same": "same"})
 	f := follow(t, New(Config{Dir: dir}), server.source(), tokenCredential)
 	var before *Commit
-	for i := range maxFetches + 5 {
+	for i := range maxHeldCommits + 5 {
 		id := r.push("more", map[string]string{"a": fmt.Sprint(i + 1)})
 		f.ask()
 		commit := f.commit(id)
@@ -205,8 +205,8 @@ func TestStaysSmallOverManyCommits(t *testing.T) {
 		}
 		before = commit
 	}
-	if packs, _ := filepath.Glob(filepath.Join(dir, "*/g000002/objects/pack/*.pack")); len(packs) == 0 || len(packs) > 6 {
-		t.Errorf("%d packs in the second generation", len(packs))
+	if packs, _ := filepath.Glob(filepath.Join(dir, "*/objects/pack/*.pack")); len(packs) == 0 || len(packs) > maxPacks {
+		t.Errorf("%d packs are kept", len(packs))
 	}
 	if got := read(t, before.Tree, "same"); got != "same" {
 		t.Errorf("read %q", got)

@@ -120,27 +120,28 @@ func (s *Syncer) Reseal(ctx context.Context) error {
 }
 
 func (s *store) reseal(ctx context.Context) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	folders, err := filepath.Glob(filepath.Join(s.dir, "g*", "objects", "pack"))
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	unmigrated, err := filepath.Glob(filepath.Join(s.dir, "g*", "objects", "pack"))
 	if err != nil {
 		return err
 	}
-	for _, folder := range folders {
-		if err := resealFolder(ctx, s.keyring, folder); err != nil {
+	for _, folder := range append(unmigrated, s.packFolder()) {
+		if err := resealFolder(ctx, s.keyring, folder, s.state.Load() == nil); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// resealFolder is for the holder of the store's lock. Trees may be read meanwhile.
-func resealFolder(ctx context.Context, keyring *seal.Keyring, folder string) error {
+// resealFolder is for the holder of the store's lock. Trees may be read meanwhile, and unless the folder is
+// idle, packs may be arriving.
+func resealFolder(ctx context.Context, keyring *seal.Keyring, folder string, idle bool) error {
 	entries, err := os.ReadDir(folder)
 	for _, entry := range entries {
 		switch name := entry.Name(); {
 		case err != nil:
-		case strings.HasPrefix(name, incoming): // of a process that was killed
+		case strings.HasPrefix(name, incoming) && idle: // of a process that was killed
 			err = os.Remove(filepath.Join(folder, name))
 		case isPack(name):
 			err = errors.Join(ctx.Err(), resealFile(keyring, folder, name))

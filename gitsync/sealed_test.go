@@ -15,7 +15,7 @@ import (
 // packs are the files of all packs and indexes that are kept below dir.
 func packs(t *testing.T, dir string) []string {
 	t.Helper()
-	files, err := filepath.Glob(filepath.Join(dir, "*/g*/objects/pack/*"))
+	files, err := filepath.Glob(filepath.Join(dir, "*/objects/pack/*"))
 	if err != nil || len(files) == 0 {
 		t.Fatalf("%q, %v", files, err)
 	}

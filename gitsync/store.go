@@ -2,285 +2,176 @@ package gitsync
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/go-git/go-git/v5/plumbing"
-	"github.com/go-git/go-git/v5/plumbing/format/packfile"
 
 	"github.com/gitswarm/gitswarm/gitsync/pack"
 	"github.com/gitswarm/gitswarm/internal/security/seal"
 	"github.com/gitswarm/gitswarm/internal/util/fsutil/atomicfile"
 )
 
-// maxFetches is how many packs a store grows by before it is fetched anew,
-// which leaves behind what no commit of today needs.
-const maxFetches = 50
-
-// store keeps the objects of one remote repository: the last commit whole, and
-// what is left of earlier ones. A folder "head" says which commit that is; it
-// is written after everything that the commit needs. What does not hold is
-// thrown away and fetched again.
+// A store keeps the objects of one remote repository, for all sources that follow it and for their plans,
+// previews and builds. These are its holders. They share objects, but not trust: a holder gets a commit only
+// after the server has named it or sent it to that holder.
 //
-//	DIR/head            generation and commit
-//	DIR/g000007/objects/pack/pack-….{pack,idx}, sealed
+//	DIR/manifest.json
+//	DIR/objects/pack/pack-….{pack,idx}, sealed
+//
+// Fetches run at the same time, so that a slow pull request does not delay a deployment.
 type store struct {
 	dir     string
 	keyring *seal.Keyring
-	facts   *objectCache
+	objects *objects
 
-	mu         sync.Mutex // held for a whole sync
-	opened     bool
-	generation int
-	fetches    int
-	head       plumbing.Hash // zero: nothing is kept
-	objects    *objects
-	damage     damage
+	writing sync.Mutex               // held to change the manifest, but never while waiting for a server
+	state   atomic.Pointer[manifest] // nil until the store is opened
+	suspect atomic.Bool              // a reader has met an object that is missing or damaged
 
-	// readable is objects while head is set. It lets a kept commit be opened while a sync waits for the server.
-	readable atomic.Pointer[objects]
+	cloning chan struct{}          // has a value while an empty store is filled
+	server  atomic.Pointer[remote] // that answered last; it has the files that partial commits lack
 
+	pinning     sync.Mutex                    // held while a submodule's commit is fetched
 	unavailable map[plumbing.Hash]unavailable // pinned commits of a submodule
-}
-
-// damage is set by readers of old trees, from their goroutines.
-type damage struct {
-	mu  sync.Mutex
-	met bool
-}
-
-func (d *damage) set() { d.mu.Lock(); d.met = true; d.mu.Unlock() }
-
-func (d *damage) take() bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	met := d.met
-	d.met = false
-	return met
 }
 
 const storeRemedy = "it will be fetched again automatically"
 
-// open reads what an earlier process kept, once, and throws away what is damaged.
-func (s *store) open() error {
-	if s.damage.take() {
-		s.opened, s.head = true, plumbing.ZeroHash
-		s.readable.Store(nil)
+func newStore(dir string, keyring *seal.Keyring, facts *objectCache) *store {
+	s := &store{dir: dir, keyring: keyring, cloning: make(chan struct{}, 1)}
+	s.objects = openObjects(openSealed(dir, keyring), storeRemedy)
+	s.objects.damaged = func() { s.suspect.Store(true) }
+	s.objects.facts, s.objects.indexed, s.objects.promisor = facts, true, s
+	return s
+}
+
+func (s *store) packFolder() string { return filepath.Join(s.dir, "objects", "pack") }
+
+// save replaces the manifest. The caller holds writing.
+func (s *store) save(m *manifest) error {
+	data, err := json.Marshal(m)
+	if err == nil {
+		err = atomicfile.WriteFile(filepath.Join(s.dir, manifestFile), data)
 	}
-	if s.opened {
-		return nil
-	}
-	if err := os.MkdirAll(s.dir, 0o700); err != nil {
+	if err != nil {
 		return fmt.Errorf("store objects: %w", err)
 	}
-	s.opened = true
-
-	generation, head, ok := s.readHead()
-	if !ok {
-		return s.dropOthers(0)
-	}
-	s.generation = generation
-	folder := s.folder(generation)
-	if err := resealFolder(context.Background(), s.keyring, folder); err != nil {
-		return s.dropOthers(0)
-	}
-	packs, err := checkPacks(s.keyring, folder)
-	if err != nil || packs == 0 {
-		return s.dropOthers(0)
-	}
-	s.head, s.fetches = head, packs
-	s.objects = s.openFolder(generation)
-	s.readable.Store(s.objects)
-	return s.dropOthers(generation)
-}
-
-// forReading returns the kept objects, or nil if there are none. It waits for a sync only in that case.
-func (s *store) forReading() (*objects, error) {
-	if !s.mu.TryLock() {
-		if kept := s.readable.Load(); kept != nil {
-			return kept, nil
-		}
-		s.mu.Lock()
-	}
-	defer s.mu.Unlock()
-	err := s.open()
-	return s.readable.Load(), err
-}
-
-func (s *store) openFolder(generation int) *objects {
-	o := openObjects(openSealed(filepath.Join(s.dir, generationName(generation)), s.keyring), storeRemedy)
-	o.damaged, o.facts, o.indexed = s.damage.set, s.facts, true
-	return o
-}
-
-func generationName(generation int) string { return fmt.Sprintf("g%06d", generation) }
-
-func (s *store) folder(generation int) string {
-	return filepath.Join(s.dir, generationName(generation), "objects", "pack")
-}
-
-func (s *store) readHead() (int, plumbing.Hash, bool) {
-	data, err := os.ReadFile(filepath.Join(s.dir, "head"))
-	if err != nil {
-		return 0, plumbing.ZeroHash, false
-	}
-	var generation int
-	var commit string
-	if n, err := fmt.Sscanf(string(data), "%d %40s\n", &generation, &commit); err != nil || n != 2 || !plumbing.IsHash(commit) {
-		return 0, plumbing.ZeroHash, false
-	}
-	return generation, plumbing.NewHash(commit), true
-}
-
-// full reports whether the next fetch should begin anew.
-func (s *store) full() bool { return s.head.IsZero() || s.fetches >= maxFetches }
-
-// add takes in what a server sent so that head is whole: onto what is kept, or
-// if anew is set in its place.
-func (s *store) add(ctx context.Context, sent io.Reader, limit int64, branch string, head plumbing.Hash, anew bool) (*Commit, error) {
-	generation := s.generation
-	if anew {
-		generation++
-		if err := os.RemoveAll(filepath.Join(s.dir, generationName(generation))); err != nil {
-			return nil, fmt.Errorf("store objects: %w", err)
-		}
-	}
-	if err := os.MkdirAll(s.folder(generation), 0o700); err != nil {
-		return nil, fmt.Errorf("store objects: %w", err)
-	}
-	if err := receivePack(ctx, s.keyring, s.folder(generation), sent, limit, s.outside(anew)); err != nil {
-		return nil, err
-	}
-
-	opened := s.objects // with what it has decoded
-	if anew {
-		opened = s.openFolder(generation)
-	}
-	opened.refresh()
-	commit, err := opened.commit(branch, head)
-	if err == nil {
-		err = commit.Tree.check(ctx, s.checked(branch, anew))
-	}
-	if err != nil {
-		s.damage.take() // what was just read is not kept
-		s.fetches++     // but its pack is, until the store is fetched anew
-		return nil, err
-	}
-
-	text := fmt.Sprintf("%d %s\n", generation, head)
-	if err := atomicfile.WriteFile(filepath.Join(s.dir, "head"), []byte(text)); err != nil {
-		return nil, err
-	}
-	s.generation, s.head, s.objects = generation, head, opened
-	s.readable.Store(opened)
-	if s.fetches++; anew {
-		s.fetches = 1
-	}
-	// Trees of the generation before may still be read.
-	return commit, s.dropOthers(generation-1, generation)
-}
-
-// outside gives what differences may be from: nothing, if nothing was said to be had.
-func (s *store) outside(anew bool) pack.Kept {
-	return func(id plumbing.Hash) (plumbing.ObjectType, []byte, error) {
-		if anew || s.head.IsZero() {
-			return plumbing.InvalidObject, nil, plumbing.ErrObjectNotFound
-		}
-		return s.objects.any(id, pack.MaxBase)
-	}
-}
-
-// checked is the tree whose objects are known to be there.
-func (s *store) checked(branch string, anew bool) *Tree {
-	if anew || s.head.IsZero() {
-		return nil
-	}
-	before, err := s.objects.commit(branch, s.head)
-	if err != nil {
-		return nil
-	}
-	return before.Tree
-}
-
-// dropOthers removes the generations that are not in keep.
-func (s *store) dropOthers(keep ...int) error {
-	entries, err := os.ReadDir(s.dir)
-	if err != nil {
-		return fmt.Errorf("prune objects: %w", err)
-	}
-	kept := map[string]bool{"head": true}
-	for _, generation := range keep {
-		kept[generationName(generation)] = true
-	}
-	var problems []error
-	for _, entry := range entries {
-		if !kept[entry.Name()] {
-			problems = append(problems, os.RemoveAll(filepath.Join(s.dir, entry.Name())))
-		}
-	}
-	return errors.Join(problems...)
-}
-
-// checkPacks reads every pack of a folder and compares it with its checksum.
-// It returns how many there are.
-func checkPacks(keyring *seal.Keyring, folder string) (int, error) {
-	files := openSealed(folder, keyring)
-	entries, err := os.ReadDir(folder)
-	if err != nil {
-		return 0, fmt.Errorf("check packs: %w", err)
-	}
-	packs := 0
-	for _, entry := range entries {
-		name, ok := strings.CutSuffix(entry.Name(), ".pack")
-		if !ok {
-			continue
-		}
-		packs++
-		if err := checkPack(files, name); err != nil {
-			return 0, fmt.Errorf("check %s: %w", entry.Name(), err)
-		}
-	}
-	return packs, nil
-}
-
-func checkPack(files sealedFolder, name string) error {
-	for _, ext := range []string{".pack", ".idx"} {
-		sum, written, err := trailer(files, name+ext)
-		if err != nil {
-			return err
-		}
-		if sum != written || ext == ".pack" && !strings.HasSuffix(name, written.String()) {
-			return fmt.Errorf("%s: %w", ext, packfile.ErrMalformedPackFile)
-		}
-	}
+	s.state.Store(m)
 	return nil
 }
 
-// trailer returns the SHA-1 of a file but for its last 20 bytes, and these.
-func trailer(files sealedFolder, name string) (sum, written plumbing.Hash, err error) {
-	f, err := files.Open(name)
-	if err != nil {
-		return sum, written, err
-	}
-	defer f.Close()
-	end, err := f.Seek(-int64(len(sum)), io.SeekEnd)
-	if err == nil {
-		_, err = f.Seek(0, io.SeekStart)
-	}
-	if err != nil {
-		return sum, written, err
-	}
+// receive writes a pack from a server, and returns its name. It is part of the store after add.
+func (s *store) receive(ctx context.Context, sent io.Reader, limit int64) (string, error) {
+	return receivePack(ctx, s.keyring, s.packFolder(), sent, limit, s.deltaBase)
+}
 
-	hasher := newSHA1()
-	if _, err := io.CopyN(hasher, f, end); err != nil {
-		return sum, written, err
+// deltaBase implements pack.Kept.
+func (s *store) deltaBase(id plumbing.Hash) (plumbing.ObjectType, []byte, error) {
+	return s.objects.any(id, pack.MaxBase)
+}
+
+// An arrival is a commit that a server has given to a holder, with the packs that were missing for it.
+type arrival struct {
+	holder      string
+	branch      string
+	commit, tag plumbing.Hash
+	packs       []string
+	partial     bool // files may be missing
+}
+
+// add checks that a commit can be read, and makes it the holder's newest.
+func (s *store) add(ctx context.Context, a arrival) (*Commit, error) {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	return s.admit(ctx, a)
+}
+
+// admit is add for the holder of writing.
+func (s *store) admit(ctx context.Context, a arrival) (*Commit, error) {
+	m := s.state.Load()
+	next, err := s.withPacks(m, a.packs...)
+	if err != nil {
+		return nil, err
 	}
-	_, err = io.ReadFull(f, written[:])
-	return plumbing.Hash(hasher.Sum(nil)), written, err
+	commit, err := s.readable(ctx, m, a)
+	if err != nil {
+		return nil, errors.Join(err, s.save(next)) // the next compaction removes the packs
+	}
+	held := heldCommit{ID: a.commit.String(), Partial: a.partial && !m.has(a.commit, false)}
+	if !a.tag.IsZero() {
+		held.Tag = a.tag.String()
+	}
+	before := m.Holders[a.holder]
+	if len(a.packs) == 0 && time.Since(before.Used) < derivedKept/2 && before.Commits[0] == held {
+		return commit, nil
+	}
+	return commit, s.save(next.withCommit(a.holder, held, time.Now()))
+}
+
+// withPacks makes received packs readable, and returns a manifest that lists them.
+func (s *store) withPacks(m *manifest, names ...string) (*manifest, error) {
+	for _, name := range names { // the data key may have changed during the transfer
+		err := errors.Join(resealFile(s.keyring, s.packFolder(), name+".idx"), resealFile(s.keyring, s.packFolder(), name+".pack"))
+		if err != nil {
+			return nil, fmt.Errorf("store objects: %w", err)
+		}
+	}
+	if len(names) > 0 {
+		s.objects.refresh()
+	}
+	return m.withPacks(names...), nil
+}
+
+// readable opens an arrival's commit if nothing of it is missing. It checks only what differs from a held one.
+func (s *store) readable(ctx context.Context, m *manifest, a arrival) (*Commit, error) {
+	if !s.objects.contains(a.commit) {
+		return nil, fmt.Errorf("commit %s: %w: %s", a.commit, errDamaged, storeRemedy)
+	}
+	commit, err := s.objects.commit(a.branch, a.commit)
+	if err != nil || m.has(a.commit, a.partial) {
+		return commit, err
+	}
+	var checked *Tree
+	if haves := m.haves(a.holder, a.partial); len(haves) > 0 {
+		if similar, err := s.objects.commit(byItself, haves[0]); err == nil {
+			checked = similar.Tree
+		}
+	}
+	return commit, commit.Tree.check(ctx, checked, a.partial)
+}
+
+// awaitClone makes the fetches of an empty store take turns, so that only the first one transfers everything.
+func (s *store) awaitClone(ctx context.Context) (done func(), err error) {
+	if len(s.state.Load().Holders) > 0 {
+		return func() {}, nil
+	}
+	select {
+	case s.cloning <- struct{}{}:
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	if len(s.state.Load().Holders) > 0 {
+		<-s.cloning
+		return func() {}, nil
+	}
+	return func() { <-s.cloning }, nil
+}
+
+// removePacks deletes packs that the manifest no longer lists.
+func (s *store) removePacks(names []string) {
+	s.objects.mu.Lock()
+	defer s.objects.mu.Unlock()
+	for _, name := range names { // a file that remains is removed by the next process
+		_ = os.Remove(filepath.Join(s.packFolder(), name+".pack"))
+		_ = os.Remove(filepath.Join(s.packFolder(), name+".idx"))
+	}
+	s.objects.refreshLocked()
 }

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
+	"path/filepath"
 	"strings"
 	"sync"
 	"time"
@@ -149,7 +150,7 @@ func (a submoduleAccess) fetch(where location, id plumbing.Hash, reviewed bool) 
 	var remotes []*remote
 	var large firstLarge
 	for _, route := range a.routes(where, w.credential, reviewed) {
-		r := &remote{where: route.where, store: s.storeIn(folder), maxPack: maxPack}
+		r := &remote{where: route.where, store: s.storeIn(folder), holder: pinnedHolder, former: filepath.Join(s.dir, folder), maxPack: maxPack}
 		r.dialWith(&http.Client{Transport: route.transport, CheckRedirect: checkRedirect}, route.credential)
 		server := newLargeServer(route.where, largeFolder(s.dir, folder), s.keyring, route.transport)
 		server.use(route.credential)
@@ -213,6 +214,9 @@ func (all firstLarge) get(wanted pointer, address string) (_ []byte, first error
 // submoduleInfix separates the name of a source's store from that of a submodule's.
 const submoduleInfix = "-submodule-"
 
+// pinnedHolder is the only holder of a submodule's store.
+const pinnedHolder = "pinned"
+
 // submoduleKept is how long the objects of a submodule are kept after they were last opened.
 const submoduleKept = 30 * 24 * time.Hour
 
@@ -221,7 +225,11 @@ const submoduleKept = 30 * 24 * time.Hour
 func (a submoduleAccess) storeName(where location, reviewed bool) string {
 	where, _ = onServer(a.where, where)
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s %t", where, reviewed))
-	return fmt.Sprintf("%s%s%x", storeName(a.source), submoduleInfix, sum[:16])
+	source := a.source
+	if parent, found := a.watched(); found {
+		source = parent.source
+	}
+	return fmt.Sprintf("%s%s%x", holderName(source), submoduleInfix, sum[:16])
 }
 
 // keepSubmodule reports whether a folder is the store of a kept source's submodule that is in use.

@@ -34,9 +34,9 @@ type unavailable struct {
 func fetchPinned(ctx context.Context, remotes []*remote, id plumbing.Hash) (_ *Commit, err error) {
 	defer recovered(&err)
 	store := remotes[0].store
-	store.mu.Lock()
-	defer store.mu.Unlock()
-	if commit, err := store.whole(ctx, id); commit != nil || err != nil {
+	store.pinning.Lock()
+	defer store.pinning.Unlock()
+	if commit, err := remotes[0].storedPin(ctx, id); commit != nil || err != nil {
 		return commit, err
 	}
 	var first error
@@ -59,20 +59,24 @@ func fetchPinned(ctx context.Context, remotes []*remote, id plumbing.Hash) (_ *C
 	return nil, first
 }
 
-// whole returns a commit if the store has all of it, and marks the store as in use.
-func (s *store) whole(ctx context.Context, id plumbing.Hash) (*Commit, error) {
-	if err := s.open(); err != nil {
+// storedPin returns a commit if the store has all of it, and marks the store as in use.
+func (r *remote) storedPin(ctx context.Context, id plumbing.Hash) (*Commit, error) {
+	if err := r.open(); err != nil {
 		return nil, err
 	}
+	s := r.store
 	_ = os.Chtimes(s.dir, time.Time{}, time.Now()) // at worst the store is swept, and fetched again
-	if s.head.IsZero() || !s.objects.contains(id) {
+	if !s.objects.contains(id) {
 		return nil, nil
 	}
 	commit, err := s.objects.commit(byItself, id)
-	if err == nil && commit.Tree.check(ctx, s.checked(byItself, false)) == nil {
-		return commit, nil
+	if err == nil && !s.state.Load().holds(r.holder, id) {
+		commit, err = r.add(ctx, arrival{branch: byItself, commit: id})
 	}
-	return nil, s.open() // discards what was found to be damaged
+	if err != nil {
+		return nil, r.open() // discards what was found to be damaged
+	}
+	return commit, nil
 }
 
 // connect opens a session and reads the server's refs.
@@ -121,14 +125,11 @@ func (r *remote) searchHistory(ctx context.Context, id plumbing.Hash) (*Commit, 
 		if err != nil {
 			return nil, err
 		}
-		tips, have := branchesAndTags(adv), r.store.head
+		tips := branchesAndTags(adv)
 		if attempt == 0 && adv.Head != nil {
 			tips = []plumbing.Hash{*adv.Head}
 		}
-		if r.store.full() {
-			have = plumbing.ZeroHash
-		}
-		commit, err := r.receiveFrom(ctx, with, adv, tips, depth, byItself, id, have)
+		commit, err := r.receive(ctx, with, adv, r.wishFor(adv, tips, depth), arrival{branch: byItself, commit: id})
 		with.close()
 		if !errors.Is(err, errDamaged) { // which is how a commit that was not sent appears
 			return commit, err

@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"github.com/go-git/go-git/v5/plumbing"
+
+	"github.com/gitswarm/gitswarm/gitsync/internal/repack"
 )
 
 // Errors of paths that a tree does not hold itself.
@@ -40,6 +42,8 @@ type Tree struct {
 
 	elsewhere largeFiles    // optional: has what Git LFS keeps outside of the tree
 	super     *superproject // optional: opens submodules
+
+	held func() repack.Set // optional: the objects that its source has been given
 }
 
 // Entry is one name in a folder.
@@ -127,6 +131,9 @@ func (t *Tree) ReadDir(path string) ([]Entry, error) {
 		return nil, t.failed(path, err)
 	}
 	dir, entries, err := entry.open()
+	if err == nil {
+		err = dir.tree.objects.provide(fileIDs(entries)...)
+	}
 	if err != nil {
 		return nil, t.failed(path, err)
 	}
@@ -295,11 +302,12 @@ func pathOf(at []node) string {
 }
 
 // check makes sure that all of the tree can be read, but for what it shares
-// with old, which was checked before. old may be nil.
-func (t *Tree) check(ctx context.Context, old *Tree) error {
+// with old, which was checked before. old may be nil. Of a partial tree,
+// only the directories must be there.
+func (t *Tree) check(ctx context.Context, old *Tree, partial bool) error {
 	w := walker{ctx: ctx, tree: t, other: old, once: map[plumbing.Hash]bool{}}
 	w.visit = func(path string, entry Entry) error {
-		if entry.IsDir() || entry.Mode == gitlink {
+		if partial || !entry.isBlob() {
 			return nil
 		}
 		there, err := t.objects.has(entry.hash)

@@ -9,6 +9,9 @@ import (
 	"strings"
 )
 
+// ErrTooManyFiles means that a commit, or a directory that is walked, has too many entries.
+var ErrTooManyFiles = fmt.Errorf("more than %d files", maxFiles)
+
 // ID returns the git object ID of an entry of a Tree. That of a submodule is its pinned commit.
 func (e Entry) ID() string { return e.hash.String() }
 
@@ -19,6 +22,9 @@ func (t *Tree) Walk(ctx context.Context, dir string, visit func(path string, ent
 	_, root, err := t.find(dir)
 	if err == nil && !root.IsDir() {
 		err = errors.New("is not a directory")
+	}
+	if err == nil && !root.submodule {
+		err = root.tree.provideBelow(ctx, root.hash)
 	}
 	if err != nil {
 		return t.failed(dir, err)
@@ -63,5 +69,5 @@ func (t *Tree) tooDeep(at string) error {
 }
 
 func (t *Tree) tooManyFiles() error {
-	return fmt.Errorf("%s has more than %d files: use a smaller repository", t.name, maxFiles)
+	return fmt.Errorf("%s has %w: use a smaller repository", t.name, ErrTooManyFiles)
 }

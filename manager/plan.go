@@ -275,7 +275,7 @@ func (p *planner) uploaded(dir string) (*gitsync.Commit, error) {
 // fetchBranch reads the newest commit of another branch of the source.
 func (p *planner) fetchBranch(ctx context.Context, credential swarm.Credential, branch string) (*gitsync.Commit, error) {
 	source := p.source
-	source.ID += swarm.SourceID("-plan-" + branch) // objects of its own, which the hourly clean-up removes
+	source.ID += swarm.SourceID("-plan-" + branch) // so that the source itself does not hold the commit
 	source.Branch = branch
 	commit, err := p.config.Syncer.Fetch(ctx, source, credential)
 	if err != nil {

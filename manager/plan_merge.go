@@ -13,7 +13,7 @@ import (
 // merge computes the result of merging the requested ref into the target branch.
 func (p *planner) merge(ctx context.Context, credential swarm.Credential) (*control.PlannedMerge, *gitsync.Commit, error) {
 	source := p.source
-	source.ID += "-merge" // object store shared by all merges; the hourly cleanup removes it
+	source.ID += "-merge" // so that the source itself does not hold the commits
 	source.Branch = p.request.Ref
 	merged, err := p.config.Syncer.Merge(ctx, source, credential, p.request.Against)
 	if err != nil {

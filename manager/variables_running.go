@@ -191,6 +191,6 @@ func (a *accepter) earlierCommit(ctx context.Context, source swarm.Source, revis
 	if err != nil {
 		return nil, err
 	}
-	source.ID += "-running" // objects of its own, which the hourly cleanup removes
+	source.ID += "-running" // so that the commit is not taken for the source's newest
 	return a.config.Syncer.FetchRevision(ctx, source, credential, revision)
 }

@@ -177,7 +177,7 @@ func (a *applier) fetch(ctx context.Context) (*gitsync.Commit, error) {
 }
 
 // sourceAt returns a copy of the source that tracks the given branch instead. The copy has its own
-// ID, so its git objects are stored separately.
+// ID, so that the source itself does not hold the pull request's commits.
 func (a *applier) sourceAt(branch string) swarm.Source {
 	source := a.source
 	source.ID += swarm.SourceID("-preview-" + a.order.Name)

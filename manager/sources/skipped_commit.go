@@ -65,7 +65,7 @@ func (c comparison) fetch(ctx context.Context, revision swarm.Revision, cache sw
 		return nil, err
 	}
 	separate := c.source
-	separate.ID += cache // objects of its own, which the hourly cleanup removes
+	separate.ID += cache // so that the source itself does not hold the commit
 	return c.Syncer.FetchRevision(ctx, separate, credential, revision)
 }
 
