@@ -19,11 +19,7 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-const (
-	maxMountedFile  = 256 << 20 // bytes; the leader holds one file at a time in memory
-	maxMountedBytes = 4 << 30   // in all directories of a stack
-	parallelPuts    = 4
-)
+const parallelPuts = 4
 
 // A storedDirectory is a mounted directory of a commit, as a tree of blobs.
 type storedDirectory struct {
@@ -34,7 +30,10 @@ type storedDirectory struct {
 // storeDirectories stores the directories that a candidate mounts, and adds their encrypted files to the
 // task specs. It records a failure as the candidate's problem.
 func (r *renderer) storeDirectories(ctx context.Context, c *candidate) {
-	stored, budget := map[swarm.Digest]storedDirectory{}, int64(maxMountedBytes)
+	if !r.checkDirectoryLimits(ctx, c) {
+		return
+	}
+	stored := map[swarm.Digest]storedDirectory{}
 	for i := range c.stack.Services {
 		service := &c.stack.Services[i]
 		all := slices.Clone(service.Task.Files)
@@ -46,7 +45,7 @@ func (r *renderer) storeDirectories(ctx context.Context, c *candidate) {
 			var err error
 			dir, done := stored[file.Content]
 			if !done {
-				dir, err = r.storeDirectory(ctx, c, file, &budget)
+				dir, err = r.storeDirectory(ctx, c, file)
 				stored[file.Content] = dir
 			}
 			if err == nil {
@@ -66,7 +65,7 @@ func (r *renderer) storeDirectories(ctx context.Context, c *candidate) {
 
 // storeDirectory reads only the files that are near a change since the stack's earlier revisions. For a
 // plan it computes the digest and stores nothing.
-func (r *renderer) storeDirectory(ctx context.Context, c *candidate, dir swarm.File, budget *int64) (storedDirectory, error) {
+func (r *renderer) storeDirectory(ctx context.Context, c *candidate, dir swarm.File) (storedDirectory, error) {
 	if !c.planned && !r.store.Speaks(swarm.ComposeLevel) {
 		return storedDirectory{}, errors.New("a manager runs an older version that cannot mount directories whole; run `gitswarm cluster upgrade`")
 	}
@@ -78,7 +77,7 @@ func (r *renderer) storeDirectory(ctx context.Context, c *candidate, dir swarm.F
 	puts, ctx := errgroup.WithContext(ctx)
 	puts.SetLimit(parallelPuts)
 	builder := filetree.Builder{
-		Limit: *budget,
+		Limit: maxMountedBytes,
 		Read: func(name string) ([]byte, bool, error) {
 			data, err := tree.ReadFile(path.Join(scan.Path, name), maxMountedFile)
 			if err != nil {
@@ -93,25 +92,29 @@ func (r *renderer) storeDirectory(ctx context.Context, c *candidate, dir swarm.F
 			return context.Cause(ctx)
 		},
 	}
+	root, err := r.buildDirectory(ctx, c, dir, &builder, scan.Link)
+	return storedDirectory{root, scan}, cmp.Or(puts.Wait(), err)
+}
+
+// buildDirectory passes the entries of a mounted directory to a builder, and its symbolic links also to link.
+func (r *renderer) buildDirectory(ctx context.Context, c *candidate, dir swarm.File, builder *filetree.Builder, link func(name, target string)) (swarm.Digest, error) {
 	for _, root := range earlierTrees(c.pins, dir.Name) {
 		_ = builder.Reuse(ctx, r.blobs.Get, root) // what cannot be reused is stored again
 	}
-	err := tree.Walk(ctx, scan.Path, func(name string, entry gitsync.Entry) error {
+	err := c.origin.Commit.Tree.Walk(ctx, compose.NewDirectoryScan(dir).Path, func(name string, entry gitsync.Entry) error {
 		source := filetree.Source{Path: name, Mode: entry.Mode, Target: entry.Target}
 		switch entry.Mode.Type() {
 		case 0:
 			source.ID = entry.ID()
 		case fs.ModeSymlink:
-			scan.Link(name, entry.Target)
+			link(name, entry.Target)
 		}
 		return builder.Add(source)
 	})
-	var root swarm.Digest
-	if err == nil {
-		root, err = builder.Finish()
+	if err != nil {
+		return "", err
 	}
-	*budget -= builder.Size
-	return storedDirectory{root, scan}, cmp.Or(puts.Wait(), err)
+	return builder.Finish()
 }
 
 // mountsFile reports whether a stack mounts a file of the repository by itself, as it does a decrypted
@@ -170,6 +173,8 @@ func (c *candidate) refuseDirectory(service string, dir swarm.File, err error) {
 		text = name + " " + unusable.Text
 	case errors.Is(err, gitsync.ErrTooLarge):
 		text = fmt.Sprintf("%s is larger than %s; put it in an image or a volume", name, bytesize.Exact(maxMountedFile))
+	case errors.Is(err, gitsync.ErrTooManyFiles):
+		text = fmt.Sprintf("%s has %v; put large content in an image or a volume", name, gitsync.ErrTooManyFiles)
 	case errors.Is(err, filetree.ErrTooLarge):
 		text = fmt.Sprintf("the stack mounts more than %s from the repository; put large content in an image or a volume", bytesize.Exact(maxMountedBytes))
 	default:

@@ -41,6 +41,9 @@ type Builder struct {
 	Put   func(blob []byte) error
 	Limit int64 // bytes in all files
 
+	// Measure returns a file's size. If it is set, the builder only adds up Size: it calls neither Read nor Put.
+	Measure func(path string) (int64, error)
+
 	Size int64 // bytes in the files so far
 
 	stored map[swarm.Digest]bool
@@ -97,6 +100,9 @@ func (b *Builder) endGroup() error {
 		return b.checkSize()
 	}
 
+	if b.Measure != nil {
+		return b.measure(group)
+	}
 	first := len(b.packs)
 	for _, entry := range group {
 		again, err := b.pack(entry)
@@ -112,6 +118,19 @@ func (b *Builder) endGroup() error {
 		b.packs[i].Group = key
 	}
 	return err
+}
+
+func (b *Builder) measure(group []Source) (err error) {
+	for _, entry := range group {
+		size := int64(len(entry.Target))
+		if entry.Mode.IsRegular() {
+			if size, err = b.Measure(entry.Path); err != nil {
+				return err
+			}
+		}
+		b.Size += size
+	}
+	return b.checkSize()
 }
 
 func (b *Builder) checkSize() error {
@@ -169,7 +188,7 @@ func (b *Builder) endPack(chunks []swarm.Digest) error {
 
 // Finish stores what is left, and returns the digest of the tree.
 func (b *Builder) Finish() (swarm.Digest, error) {
-	if err := b.endGroup(); err != nil {
+	if err := b.endGroup(); err != nil || b.Measure != nil {
 		return "", err
 	}
 	level, err := putIndexes(b, b.packs, func(p Pack) swarm.Digest { return p.Digest }, func(packs []Pack) Index { return Index{Packs: packs} })
