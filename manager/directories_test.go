@@ -50,6 +50,30 @@ func TestUnusableFileInAMountedDirectoryIsNamed(t *testing.T) {
 	s.refusedFor("shop", `shop/compose.yaml:5: services.web.volumes: "shop/conf/sub/key" is encrypted by git-crypt`)
 }
 
+// The repository has one large file or directory under many names, so reading them all would take minutes.
+func TestAnOversizedMountIsRefusedWithoutHoldingUpOtherStacks(t *testing.T) {
+	for refusal, c := range map[string]struct{ bytes, files, dirs int }{
+		"the stack mounts more than 4096 MiB":   {bytes: 5 << 20, files: 30, dirs: 30},
+		"shop/conf has more than 1000000 files": {bytes: 1, files: 1000, dirs: 1000},
+	} {
+		t.Run(refusal, func(t *testing.T) {
+			s := siteForDirectories(t, swarm.Level)
+			s.push(map[string]string{"shop/compose.yaml": web("1", mountsConf), "shop/conf/a": "a", "blog/compose.yaml": web("1", "")})
+			s.healthy("shop")
+			script := fmt.Sprintf(`set -e
+				tree() { seq "$1" | sed "s/^/$2\t/" | git mktree; }
+				files=$(tree %d "100644 blob $(head -c %d /dev/zero | git hash-object -w --stdin)")
+				shop=$({ git ls-tree main:shop compose.yaml; printf '040000 tree %%s\tconf\n' "$(tree %d "040000 tree $files")"; } | git mktree)
+				root=$(printf '040000 tree %%s\tshop\n040000 tree %%s\tblog\n040000 tree %%s\tnews\n' "$shop" $(git rev-parse main:blog main:blog) | git mktree)
+				git update-ref refs/heads/main "$(git -c user.name=Ana -c user.email=ana@example.org commit-tree -p main -m large "$root")"`,
+				c.files, c.bytes, c.dirs)
+			s.git(s.repo, "-c", "alias.enlarge=!"+script, "enlarge")
+			s.refusedFor("shop", refusal)
+			s.healthy("news")
+		})
+	}
+}
+
 func TestMountedDirectoryWaitsForOlderNodes(t *testing.T) {
 	s := siteForDirectories(t, swarm.ComposeLevel-1)
 	s.push(map[string]string{"shop/compose.yaml": web("1", mountsConf), "shop/conf/a": "a"})
