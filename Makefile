@@ -480,8 +480,8 @@ bench-start: ## CPU time of a CLI command, paired with an empty Go program
 	go test -run '^$$' -bench Start -benchtime 100x ./cmd/gitswarm
 
 .PHONY: bench-comment
-bench-comment: ## time from a webhook to the pull request comment, with 1,000 stacks (a few minutes)
-	go test -count=1 -timeout 30m -run ACommentFollowsTheWebhook -v ./manager -stacks 1000
+bench-comment: ## time from a webhook to the pull request comment, and CPU time of a plan, with 1,000 stacks (a few minutes)
+	go test -count=1 -timeout 30m -run 'ACommentFollowsTheWebhook|ABranchPlanRendersOnly' -v ./manager -stacks 1000
 
 .PHONY: bench-build
 bench-build: setup ## from a code change to healthy replicas, paired with Docker, then bench-images (needs root; installs docker.io)

@@ -167,6 +167,7 @@ func (p *planner) keepFromRegistries(c *candidate) {
 // source are in the result at once.
 func (p *planner) candidates(ctx context.Context, commit *gitsync.Commit, found []gitsync.Found, cache *sourceCache, result *control.PlanResult) ([]*candidate, error) {
 	var candidates []*candidate
+	skip := p.skippable(commit.Tree, found, result)
 	for _, f := range found {
 		record, _ := p.view.Stack(f.Name)
 		if p.request.Stack != "" && f.Name != p.request.Stack && (!p.dryRun || untouched(commit.Tree, f, record)) {
@@ -182,7 +183,7 @@ func (p *planner) candidates(ctx context.Context, commit *gitsync.Commit, found 
 		if len(p.request.Profiles) > 0 {
 			f.Profiles = p.request.Profiles
 		}
-		if cache.found[f.Name] = f; p.canSkip(commit.Tree, f, record, result) {
+		if cache.found[f.Name] = f; skip[f.Name] {
 			result.Stacks = append(result.Stacks, control.StackPlan{Name: f.Name})
 			continue
 		}
@@ -352,11 +353,14 @@ func (p *planner) stack(ctx context.Context, c *candidate, declared []swarm.Allo
 // removals are the plans of stacks that the commit no longer has.
 func (p *planner) removals(ctx context.Context, found []gitsync.Found, change *proposal) []control.StackPlan {
 	var plans []control.StackPlan
+	there := make(map[swarm.StackName]bool, len(found))
+	for _, f := range found {
+		there[f.Name] = true
+	}
 	for _, record := range p.view.Stacks() {
-		there := slices.ContainsFunc(found, func(f gitsync.Found) bool { return f.Name == record.Name })
 		renamed := slices.ContainsFunc(change.candidates, func(c *candidate) bool { return c.former == record.Name })
 		followsGit := record.Source == p.source.ID && !record.Removing && record.Applied == nil
-		if there || renamed || !followsGit || p.siblings.receive(record) {
+		if there[record.Name] || renamed || !followsGit || p.siblings.receive(record) {
 			continue
 		}
 		stackView, _, err := p.viewStack(ctx, p.view, record.Name)

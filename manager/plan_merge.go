@@ -22,15 +22,6 @@ func (p *planner) merge(ctx context.Context, credential swarm.Credential) (*cont
 	return &control.PlannedMerge{Into: merged.Into, Known: merged.Known, Conflicts: merged.Conflicts, Needs: merged.Changed}, merged.Commit, nil
 }
 
-// canSkip reports whether a stack is unchanged by the merge, compared with its accepted revision.
-// Such a stack need not be rendered. This saves time because a pull request usually changes few
-// stacks.
-func (p *planner) canSkip(tree *gitsync.Tree, f gitsync.Found, record swarm.StackRecord, result *control.PlanResult) bool {
-	all := result.Merge == nil || result.Rules != "" || len(result.Networks) > 0 || len(p.request.Profiles) > 0 || p.request.Environment != ""
-	settled := record.Accepted.Content != "" && record.Applied == nil && failedPeer(record) == ""
-	return !all && settled && untouched(tree, f, record) && len(conflictsOf(result.Merge, f, record.Inputs.Paths)) == 0
-}
-
 // recordMergeInputs records the paths that a merge plan depends on.
 func (p *planner) recordMergeInputs(result *control.PlanResult, candidates []*candidate) {
 	if result.Merge == nil {

@@ -34,11 +34,7 @@ func TestACommentFollowsTheWebhook(t *testing.T) {
 	}
 	s.push(files)
 	s.manager.Announce(s.source)
-	for began := time.Now(); s.unready() > 0; time.Sleep(100 * time.Millisecond) {
-		if time.Since(began) > waitTimeout+time.Duration(*stacksFlag)*time.Second {
-			t.Fatalf("%d stacks are not healthy", s.unready())
-		}
-	}
+	s.awaitAllStacks()
 
 	control := httptest.NewServer(api.New(api.Config{Webhooks: s.manager}).UsersHandler())
 	defer control.Close()
@@ -54,6 +50,15 @@ func TestACommentFollowsTheWebhook(t *testing.T) {
 	t.Logf("webhook to comment, 1 of %d stacks changed: %s; CPU time %s", *stacksFlag+1, times, cpuTimes)
 	if median := slices.Sorted(slices.Values(cpuTimes))[len(cpuTimes)/2]; *stacksFlag >= 1000 && median > maxCommentLatency {
 		t.Errorf("median CPU time per comment = %s, want at most %s", median, maxCommentLatency)
+	}
+}
+
+// awaitAllStacks waits until the stacks of stacksFlag, and one more, are healthy.
+func (s *site) awaitAllStacks() {
+	for began := time.Now(); s.unready() > 0; time.Sleep(100 * time.Millisecond) {
+		if time.Since(began) > waitTimeout+time.Duration(*stacksFlag)*time.Second {
+			s.Fatalf("%d stacks are not healthy", s.unready())
+		}
 	}
 }
 
