@@ -96,7 +96,9 @@ func (r *Runtime) startCommand(ctx context.Context, p *execution, files *stdio, 
 		c.end()
 		return nil, err
 	}
-	go c.hearExit()
+	if !p.what.Repeats {
+		go c.hearExit()
+	}
 	return c, nil
 }
 

@@ -77,6 +77,7 @@ type life struct {
 	cleaned   chan struct{} // closed later: its log is complete, and its shim has gone
 	silent    bool          // its end is no news; guarded by Runtime.mu
 	starting  sync.Mutex    // held while containerd starts it, which must not meet its deletion
+	probing   probing
 }
 
 // replica is what one container after another stands for.

@@ -23,13 +23,9 @@ import (
 )
 
 const (
-	probeOutput = 4 << 10 // bytes of a probe's output that are kept
-	pieceSize   = 32 << 10
-	lastOutput  = 3 * time.Second // more than what a command left may go on
+	pieceSize  = 32 << 10
+	lastOutput = 3 * time.Second // more than what a command left may go on
 )
-
-// ErrProbeTimeout says that a probe did not end in time and was killed.
-var ErrProbeTimeout = errors.New("timed out")
 
 // ExecStream is the caller's side of an Exec. Recv returns io.EOF when the
 // caller has nothing more to say. Send and Recv are each called by one
@@ -137,56 +133,6 @@ func (w *frameWriter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// Probe runs argv in a running task, as its health check does: with the
-// container's own user, environment and working directory. output is what it
-// wrote, the last 4 KiB of it. A probe that is not done timeout after it began
-// is killed (ErrProbeTimeout).
-func (r *Runtime) Probe(ctx context.Context, id swarm.TaskID, argv []string, timeout time.Duration) (exit int, output []byte, err error) {
-	return r.probeAcrossPauses(func() (int, []byte, error) { return r.probe(ctx, id, argv, timeout) })
-}
-
-func (r *Runtime) probe(ctx context.Context, id swarm.TaskID, argv []string, timeout time.Duration) (exit int, output []byte, err error) {
-	p, err := r.process(r.namespaced(ctx), swarm.ExecRequest{Task: id, Args: argv})
-	if err != nil {
-		return 0, nil, err
-	}
-
-	var kept lastBytes
-	exit, err = r.run(ctx, p, dialog{stdout: &kept, timeout: timeout})
-	if refusal, ok := errors.AsType[*shim.Refusal](err); ok && refusal.Code > 0 {
-		return 0, nil, contentError("cannot run %s: %s", argv[0], refusal.Reason)
-	}
-	if errors.Is(err, ErrProbeTimeout) {
-		return 0, kept.bytes(), fmt.Errorf("health check %w after %s", ErrProbeTimeout, timeout)
-	}
-	if err != nil {
-		return 0, kept.bytes(), fmt.Errorf("probe %s: %w", id, err)
-	}
-	return exit, kept.bytes(), nil
-}
-
-// lastBytes keeps the last probeOutput bytes: a program says at its end why it
-// failed.
-type lastBytes struct {
-	mu   sync.Mutex
-	data []byte
-}
-
-// Write keeps what there is room for.
-func (b *lastBytes) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.data = append(b.data, p[max(0, len(p)-probeOutput):]...)
-	b.data = append(b.data[:0], b.data[max(0, len(b.data)-probeOutput):]...)
-	return len(p), nil
-}
-
-func (b *lastBytes) bytes() []byte {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return bytes.Clone(b.data)
-}
-
 // execution is a process to be run in a container.
 type execution struct {
 	life *life
@@ -194,16 +140,14 @@ type execution struct {
 	what shim.Command
 
 	program bool // it is what the container waits for, and becomes its first process
+	limits  *specs.LinuxResources
 }
 
 // process describes what request asks for, on the ground of what the
 // container's first process is.
 func (r *Runtime) process(ctx context.Context, request swarm.ExecRequest) (*execution, error) {
-	if len(request.Args) == 0 && !request.Program {
-		return nil, contentError(errtext.Exec+"%s: no command", request.Task)
-	}
-	if strings.Contains(strings.Join(request.Args, ""), "\x00") {
-		return nil, contentError(errtext.Exec+"%s: argument contains a NUL byte", request.Task)
+	if err := checkArguments(request.Task, request.Args); err != nil && (len(request.Args) > 0 || !request.Program) {
+		return nil, err
 	}
 	l, err := r.alive(request.Task)
 	if err != nil {
@@ -245,7 +189,17 @@ func (r *Runtime) process(ctx context.Context, request swarm.ExecRequest) (*exec
 	if p.OOMScoreAdj != nil {
 		what.OOMScoreAdj = *p.OOMScoreAdj
 	}
-	return &execution{l, &p, what, request.Program}, err
+	return &execution{l, &p, what, request.Program, spec.Linux.Resources}, err
+}
+
+func checkArguments(task swarm.TaskID, args []string) error {
+	if len(args) == 0 {
+		return contentError(errtext.Exec+"%s: no command", task)
+	}
+	if strings.Contains(strings.Join(args, ""), "\x00") {
+		return contentError(errtext.Exec+"%s: argument contains a NUL byte", task)
+	}
+	return nil
 }
 
 // become changes the process's user, and takes from a user that is not root
@@ -272,7 +226,7 @@ func (r *Runtime) become(ctx context.Context, l *life, name string, p *specs.Pro
 
 // dialog is what a command's caller has to do with it.
 type dialog struct {
-	timeout  time.Duration                          // from when the command runs; 0: none
+	timeout  time.Duration                          // of a probe, which its start may take too
 	whole    bool                                   // its output is awaited to the end
 	stdin    bool                                   // it reads what hear writes
 	readsAll bool                                   // with stdin: it fails if it exits with 0 before the end of its input
@@ -281,12 +235,12 @@ type dialog struct {
 	hear     func(c *command, stdin io.WriteCloser) // optional; it runs beside the command and is not waited for
 }
 
-// run runs a command to its end.
-func (r *Runtime) run(ctx context.Context, p *execution, d dialog) (code int, err error) {
+// startExecution starts a command or a program.
+func (r *Runtime) startExecution(ctx context.Context, p *execution, d dialog) (*command, *stdio, error) {
 	p.what.Joined = d.stderr == nil
 	files, err := openStdio(d, p.what.TTY)
 	if err != nil {
-		return 0, environmentError("start command: %w", err)
+		return nil, nil, environmentError("start command: %w", err)
 	}
 	release := r.deferPauses(p.life.container.ID())
 	start := r.startCommand
@@ -300,14 +254,18 @@ func (r *Runtime) run(ctx context.Context, p *execution, d dialog) (code int, er
 	}
 	if err != nil {
 		files.close()
+		return nil, nil, err
+	}
+	return c, files, nil
+}
+
+// run runs a command to its end.
+func (r *Runtime) run(ctx context.Context, p *execution, d dialog) (code int, err error) {
+	c, files, err := r.startExecution(ctx, p, d)
+	if err != nil {
 		return 0, err
 	}
 	defer c.release(files)
-	if d.timeout > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, d.timeout, ErrProbeTimeout)
-		defer cancel()
-	}
 
 	read := files.copy(c, d)
 	if d.hear != nil {

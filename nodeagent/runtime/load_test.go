@@ -117,6 +117,34 @@ func BenchmarkContainer(b *testing.B) {
 	b.ReportMetric(float64(stopped.Microseconds())/1000/float64(b.N), "cpu-ms/stop")
 }
 
+// BenchmarkProbe reports the CPU time of a health check that does nothing, in all processes. It has the same
+// needs as BenchmarkContainer.
+func BenchmarkProbe(b *testing.B) {
+	if tiny.image == "" {
+		b.Skip("run it behind a test: -run TestRunsATask -bench Probe")
+	}
+	r, id := shared.runtime, swarm.TaskID("bench/web."+chance())
+	account := newAccount(b, r.config.Namespace)
+	if err := r.Create(b.Context(), Container{ID: id, Spec: swarm.TaskSpec{Image: tiny.image, Manifest: tiny.digest}, Service: "bench/web"}); err != nil {
+		b.Fatal(err)
+	}
+	defer func() {
+		if err := errors.Join(r.Stop(b.Context(), id, "KILL", 10*time.Second), r.Remove(b.Context(), id)); err != nil {
+			b.Error(err)
+		}
+	}()
+	if _, err := r.Start(b.Context(), id); err != nil {
+		b.Fatal(err)
+	}
+	before := account.used(b)
+	for b.Loop() {
+		if code, output, err := r.Probe(b.Context(), id, []string{"/bin/sh", "-c", ":"}, time.Minute); code != 0 || err != nil {
+			b.Fatalf("exit %d, %q, %v", code, output, err)
+		}
+	}
+	b.ReportMetric(float64((account.used(b)-before).Microseconds())/1000/float64(b.N), "cpu-ms/probe")
+}
+
 // account is a control group that holds this process and what it starts, beside
 // the containers' own.
 type account struct{ files []string }

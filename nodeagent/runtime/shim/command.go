@@ -62,10 +62,13 @@ type Command struct {
 	// DirectInput makes inputFile the command's stdin, without a TTY. runc copies the usual stdin
 	// through a pipe of its own, so that input which nobody read would seem to be consumed.
 	DirectInput bool
+
+	// Repeats makes the parent stay for further commands, which have no input; see repeatCommands.
+	Repeats bool
 }
 
-// directInput takes the place of the TTY flag, so that other builds can still read the command.
-const directInput = "direct"
+// These take the place of the TTY flag, so that other builds can still read the command.
+const directInput, repeats = "direct", "repeats"
 
 // Write writes the command for the parent to read.
 func (c Command) Write(w io.Writer) error {
@@ -74,6 +77,8 @@ func (c Command) Write(w io.Writer) error {
 	input := strconv.FormatBool(c.TTY)
 	if c.DirectInput {
 		input = directInput
+	} else if c.Repeats {
+		input = repeats
 	}
 	for _, arg := range append([]string{input, strconv.FormatBool(c.Joined), strconv.Itoa(c.OOMScoreAdj)}, c.Args...) {
 		text.WriteString(arg)
@@ -99,7 +104,7 @@ func readCommand(r io.Reader) (c Command, err error) {
 	}
 	c.Rows, c.Cols = binary.BigEndian.Uint16(text), binary.BigEndian.Uint16(text[2:])
 	c.TTY, c.Joined = string(words[0]) == "true", string(words[1]) == "true"
-	c.DirectInput = string(words[0]) == directInput
+	c.DirectInput, c.Repeats = string(words[0]) == directInput, string(words[0]) == repeats
 	if c.OOMScoreAdj, err = strconv.Atoi(string(words[2])); err != nil {
 		return c, err
 	}
@@ -126,6 +131,9 @@ func runCommand() int {
 	// It may not be lowered, and was not: what a container has is above the daemon's.
 	_ = os.WriteFile("/proc/self/oom_score_adj", []byte(strconv.Itoa(command.OOMScoreAdj)), 0)
 	signals, ended := listen()
+	if command.Repeats {
+		return repeatCommands(command, control, signals, ended)
+	}
 	child, err := command.start()
 	if err != nil {
 		return refuseCommand(control, err)
