@@ -21,7 +21,7 @@ import (
 // neither grep nor until.
 func cannotSearch(err error) bool {
 	failed, ok := errors.AsType[*failure.Failure](err)
-	if !ok || len(failed.Errors) == 0 {
+	if !ok || len(failed.Errors) == 0 || failed.Errors[0].Message != "unknown query parameter" {
 		return false
 	}
 	return failed.Errors[0].Location == "query.grep" || failed.Errors[0].Location == "query.until"
