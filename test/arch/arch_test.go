@@ -25,7 +25,7 @@ var worldly = []string{"os", "net", "net/http", "os/exec", "log", "log/slog", "s
 // homes gives each heavy library the packages that may import it, so that its
 // types never spread and it can be replaced in one place. "/..." stands for all below.
 var homes = map[string][]string{
-	"github.com/go-git/go-git/v5":            {"gitsync", "gitsync/pack", "internal/util/fsutil/worktree"},
+	"github.com/go-git/go-git/v5":            {"gitsync", "gitsync/pack", "gitsync/internal/repack", "internal/util/fsutil/worktree"},
 	"github.com/fsnotify/fsnotify":           {"gitsync", "nodeagent/runtime/tasklog"},
 	"github.com/compose-spec/compose-go/v2":  {"gitsync/compose", "internal/util/envfile"},
 	"github.com/hashicorp/raft":              {"manager/store"},
