@@ -34,6 +34,10 @@ func older(ts *testscript.TestScript, _ bool, _ []string) {
 			failure.Refuse(w, &failure.Failure{
 				Status: http.StatusUnprocessableEntity, Errors: []*huma.ErrorDetail{{Message: "unknown query parameter", Location: "query.grep"}},
 			})
+		case r.URL.Path == "/v1/status" && r.URL.Query().Has("stack"):
+			failure.Refuse(w, &failure.Failure{
+				Status: http.StatusUnprocessableEntity, Errors: []*huma.ErrorDetail{{Message: "unknown query parameter", Location: "query.stack"}},
+			})
 		case strings.Contains(r.URL.Query().Get("target"), ","):
 			http.NotFound(w, r)
 		default:

@@ -25,6 +25,9 @@ type (
 	targetQuery struct {
 		Target string `query:"target" maxLength:"512" doc:"STACK, STACK/SERVICE, STACK/SERVICE.SLOT or a task ID; empty selects all"`
 	}
+	statusQuery struct {
+		Stack string `query:"stack" maxLength:"255" doc:"list and count only this stack, and omit the problems that only concern others"`
+	}
 	taskQuery struct {
 		Target string `query:"target" maxLength:"512" doc:"STACK, STACK/SERVICE, STACK/SERVICE.SLOT or a task ID; empty selects all"`
 		All    bool   `query:"all" doc:"include finished tasks"`
@@ -55,12 +58,13 @@ func (s *Server) version(context.Context, *none) (*body[Version], error) {
 	return answer(version)
 }
 
-func (s *Server) status(ctx context.Context, _ *none) (*body[Status], error) {
+func (s *Server) status(ctx context.Context, in *statusQuery) (*body[Status], error) {
 	if standing := s.standing(); standing.Membership != IsManager {
 		place := standing.Place()
 		return answer(Status{Now: time.Now().UTC(), Sources: []Source{}, Problems: []Problem{}, Stacks: []Stack{}, Machine: &place})
 	}
-	return answer(statusOf(ctx, s.withFreeSpace(ctx, s.snapshot(ctx))))
+	snap := s.withFreeSpace(ctx, s.snapshot(ctx))
+	return answer(statusOf(ctx, lookup{snap.About(swarm.StackName(in.Stack))}))
 }
 
 // statusOf builds the overview that `gitswarm status` shows.

@@ -16,7 +16,7 @@ var codeAnonymousMove = define(Definition{
 
 // anonymousMoveProblems reports the replicas whose anonymous volumes are known to have files to copy.
 func (s Snapshot) anonymousMoveProblems() (found []Problem) {
-	for _, record := range s.Stacks {
+	for _, record := range s.examined() {
 		tasks := s.Tasks[record.Name]
 		for i := range tasks {
 			task := &tasks[i]

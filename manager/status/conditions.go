@@ -39,7 +39,7 @@ const writerGrace = 30 * time.Second
 // writerProblems reports the replicas that have been waiting for their predecessors to stop, either for longer
 // than writerGrace or not. The brief waits are part of every stop-first update, so only Conditions presents them.
 func (s Snapshot) writerProblems(brief bool) (found []Problem) {
-	for _, r := range s.Stacks {
+	for _, r := range s.examined() {
 		for _, task := range s.Tasks[r.Name] {
 			if awaitsWriter(task, s.Tasks[r.Name]) && brief == (s.Now.Sub(task.Created) <= writerGrace) {
 				found = append(found, Problem{

@@ -101,7 +101,7 @@ func (s Snapshot) cronJob(id swarm.ServiceID, due swarm.Due) CronJob {
 // cronProblems reports cron jobs that failed, are overdue or cannot start. They do not affect the health of
 // their stacks.
 func (s Snapshot) cronProblems() (found []Problem) {
-	for _, r := range s.Stacks {
+	for _, r := range s.examined() {
 		for _, job := range s.CronJobs(r) {
 			p := Problem{Subject: string(r.Name), Service: job.Service, Since: job.Since, Command: "gitswarm logs " + string(job.Service)}
 			p.origin = &origin{reason: "cron_overdue", services: []swarm.ServiceID{job.Service}}

@@ -82,7 +82,7 @@ func (s Snapshot) imageUpdateProblems() (found []Problem) {
 			proposals[p.Stack] = p
 		}
 	}
-	for _, r := range s.Stacks {
+	for _, r := range s.examined() {
 		problem := Problem{Code: codeImageUpdatePending, Stack: r.Name, Subject: string(r.Name), Command: "gitswarm image outdated " + string(r.Name)}
 		source, _ := s.source(r.Source)
 		switch p := proposals[r.Name]; {

@@ -24,7 +24,7 @@ const thenRename = ", and rename the finished copy to that path; the service the
 // lostDirectoryProblems reports the services that other nodes refuse to start, because their files are in a host
 // directory on a node that is down.
 func (s Snapshot) lostDirectoryProblems() (found []Problem) {
-	for _, r := range s.Stacks {
+	for _, r := range s.examined() {
 		refused := map[swarm.ServiceID]swarm.Task{}
 		for _, t := range s.Tasks[r.Name] {
 			if s.lacksDirectory(t) && !t.Created.Before(refused[t.Service].Created) {

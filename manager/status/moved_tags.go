@@ -15,7 +15,7 @@ func (s Snapshot) movedTagProblems() []Problem {
 		return nil
 	}
 	var found []Problem
-	for _, r := range s.Stacks {
+	for _, r := range s.examined() {
 		content, _ := s.ContentOf(Target(r))
 		if content == nil || r.Removing {
 			continue

@@ -17,7 +17,7 @@ func New(s Snapshot) Status {
 		Now: s.Now, Index: s.Index,
 		Sources: []Source{}, Problems: []Problem{}, Stacks: []Stack{},
 	}
-	for _, record := range s.Stacks {
+	for _, record := range s.examined() {
 		stack := s.StackOf(record)
 		page.Stacks = append(page.Stacks, stack)
 		if !record.IsStopped() {
@@ -25,7 +25,7 @@ func New(s Snapshot) Status {
 		}
 	}
 
-	for _, record := range previews {
+	for _, record := range s.inFocus(previews) {
 		page.Previews = append(page.Previews, s.StackOf(record))
 	}
 	for _, node := range s.Nodes {

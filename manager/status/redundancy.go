@@ -38,7 +38,7 @@ func (s Snapshot) redundancyProblems() (found []Problem) {
 // risks returns the risks of all stacks. The snapshot must have no previews.
 func (s Snapshot) risks() (found []risk) {
 	cluster := s.newRoom()
-	for _, r := range s.Stacks {
+	for _, r := range s.examined() {
 		if len(s.Tasks[r.Name]) == 0 || r.IsStopped() || r.Removing || r.Healthy.Content == "" {
 			continue
 		}

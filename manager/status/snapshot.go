@@ -61,6 +61,8 @@ type Snapshot struct {
 	local  bool // `gitswarm up` created the cluster
 	steady bool // omit percentages and countdowns, so that a text changes only when the state does
 
+	focus swarm.StackName // see About
+
 	cluster swarm.Cluster // tells this cluster's backups from those of its other copies
 
 	abandoned []copies.Abandonment

@@ -10,7 +10,7 @@ import (
 // version that deployed them. Those stacks keep running unchanged.
 func (s Snapshot) rereadProblems() []Problem {
 	var found []Problem
-	for _, r := range s.Stacks {
+	for _, r := range s.examined() {
 		if r.Reread == nil {
 			continue
 		}

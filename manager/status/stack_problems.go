@@ -13,7 +13,7 @@ import (
 
 func (s Snapshot) stackProblems(stacks []Stack) []Problem {
 	var found []Problem
-	for i, record := range s.Stacks {
+	for i, record := range s.examined() {
 		for _, problem := range s.problemsOf(record, stacks[i]) {
 			problem.Stack = record.Name
 			found = append(found, problem)

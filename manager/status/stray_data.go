@@ -23,7 +23,7 @@ var (
 
 // strayDataProblems reports, once per service, the data that its file backups or its standby copy lack.
 func (s Snapshot) strayDataProblems() (found []Problem) {
-	for _, record := range s.Stacks {
+	for _, record := range s.examined() {
 		if record.Preview != nil || record.Removing {
 			continue
 		}

@@ -25,6 +25,7 @@ func (w *world) check(c *command) {
 	w.checkDomains()
 	w.checkOutcomes()
 	w.checkPreviews()
+	w.checkStackPages()
 	w.overlap, w.hurried, w.reviewed = nil, nil, w.pendingPlan()
 	w.checkData(c)
 	if w.sites != nil {

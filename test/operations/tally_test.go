@@ -16,7 +16,7 @@ var checkNames = []string{
 	"approval", "availability", "base", "budget", "data", "dead end", "deletion", "exit code", "identity", "old site",
 	"plan of a lost node", "plan of approvals", "plan of ports", "plan of refusals", "plan of steps", "policy",
 	"progress", "rehearsal", "removal", "restore", "restored data", "restored revision", "restored settings",
-	"retention", "secrecy", "secret", "spread", "status", "suggestion", "superseded", "variable", "window",
+	"retention", "secrecy", "secret", "spread", "stack page", "status", "suggestion", "superseded", "variable", "window",
 	"working tree", "writers", "consent", "drain", "drain replacement", "start",
 	"advice", "copy at the start", "copy of abandon", "copy of adopt", "copy of failover", "copy of restore", "copy of undo", "empty start",
 	"copy of download", "copy of open", "list of copies",

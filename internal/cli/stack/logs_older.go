@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -19,12 +20,15 @@ import (
 
 // cannotSearch reports whether err is from a leader of an earlier release, which takes one target and
 // neither grep nor until.
-func cannotSearch(err error) bool {
+func cannotSearch(err error) bool { return isUnknownParameter(err, "grep", "until") }
+
+// isUnknownParameter reports whether a manager has rejected a request because it lacks one of the query parameters.
+func isUnknownParameter(err error, names ...string) bool {
 	failed, ok := errors.AsType[*failure.Failure](err)
 	if !ok || len(failed.Errors) == 0 || failed.Errors[0].Message != "unknown query parameter" {
 		return false
 	}
-	return failed.Errors[0].Location == "query.grep" || failed.Errors[0].Location == "query.until"
+	return slices.Contains(names, strings.TrimPrefix(failed.Errors[0].Location, "query."))
 }
 
 // A targetLine is a line from the stream of one target.

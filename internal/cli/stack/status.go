@@ -66,8 +66,8 @@ func showStatus(ctx context.Context, a *cli.App, stack string, all bool) error {
 	if err != nil {
 		return err
 	}
-	var page status.Status
-	if err := client.Get(ctx, "/v1/status", nil, &page); err != nil {
+	page, err := statusAbout(ctx, client, stack)
+	if err != nil {
 		return err
 	}
 	if stack == "" || page.Machine != nil {
@@ -87,4 +87,15 @@ func showStatus(ctx context.Context, a *cli.App, stack string, all bool) error {
 		return err
 	}
 	return a.Show(one, func(bool) { writeStack(a, a.Stdout, page, one, tasks) })
+}
+
+// statusAbout returns the cluster's status. If a stack is named, it may lack the others.
+func statusAbout(ctx context.Context, client *cli.Client, stack string) (page status.Status, err error) {
+	if stack != "" {
+		if err := client.Get(ctx, "/v1/status", url.Values{"stack": {stack}}, &page); !isUnknownParameter(err, "stack") {
+			return page, err
+		}
+	}
+	err = client.Get(ctx, "/v1/status", nil, &page)
+	return page, err
 }
