@@ -25,7 +25,7 @@ func (t *Tree) Digest(paths []string) (swarm.Digest, error) {
 		_, entry, err := t.findOwn(relative(path))
 		what := entry.Mode.String() + entry.hash.String()
 		switch {
-		case errors.Is(err, errDamaged):
+		case errors.Is(err, errDamaged), errors.Is(err, ErrNotFetched):
 			return "", t.failed(path, err)
 		case errors.Is(err, fs.ErrNotExist):
 			what = "absent"

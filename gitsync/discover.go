@@ -61,6 +61,15 @@ var (
 //
 // Errors are those of FindStacks.
 func Discover(tree Files, s Search) (Discovered, error) {
+	failed := watchFetches(tree)
+	d, err := discover(tree, s)
+	if err := failed(); err != nil {
+		return Discovered{}, err
+	}
+	return d, err
+}
+
+func discover(tree Files, s Search) (Discovered, error) {
 	at, err := sourcePath(tree, s.Path)
 	if err != nil {
 		return Discovered{}, err

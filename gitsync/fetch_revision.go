@@ -60,5 +60,5 @@ func (r *remote) receiveAncestor(ctx context.Context, id plumbing.Hash, depth pa
 	if err != nil {
 		return nil, err
 	}
-	return r.receive(ctx, conn, adv, r.wishFor(adv, []plumbing.Hash{asked(adv, tip)}, depth), arrival{branch: branch, commit: id})
+	return r.receive(ctx, conn, adv, r.wishFor(adv, []plumbing.Hash{asked(adv, tip)}, depth), arrival{branch: branch, commit: id, ancestorOf: tip})
 }

@@ -45,8 +45,9 @@ func (t *Tree) hasNoStack(dir Entry) bool {
 }
 
 func (t *Tree) noteNoStack(dir Entry) {
-	facts := t.objects.facts
-	cachePut(facts, facts.noCompose, dir.hash, true)
+	if facts := t.objects.facts; !t.objects.mayLackFiles() {
+		cachePut(facts, facts.noCompose, dir.hash, true)
+	}
 }
 
 // Folder is a folder on this machine that a repository may be made of. Links

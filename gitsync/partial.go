@@ -7,6 +7,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/go-git/go-git/v5/plumbing"
 	"github.com/go-git/go-git/v5/plumbing/protocol/packp"
@@ -19,7 +20,54 @@ import (
 // maxWantedFiles is how many files one request asks for.
 const maxWantedFiles = 20_000
 
-var errNoServer = errors.New("the file has not been fetched, and the git server has not been reached yet")
+// unfetchedPause is how long a server that has failed to send files is not asked for others.
+const unfetchedPause = 10 * time.Second
+
+// ErrNotFetched means that a file outside the source's path could not be fetched. It says nothing about the file.
+var ErrNotFetched = errors.New("cannot fetch a file outside the source's path")
+
+// A promisor is the server that has the files which partial commits lack.
+type promisor struct {
+	*remote
+	ctx context.Context // of its sync; a leader that steps down does not wait for a fetch
+}
+
+// An unfetched records one failure to provide a file.
+type unfetched struct {
+	err   error
+	until time.Time // of the pause
+}
+
+// offer makes a remote that has just answered the store's promisor, unless the current one works.
+func (s *store) offer(p *promisor) {
+	current := s.server.Load()
+	if current == nil || current.ctx.Err() != nil || s.unfetched.Load() != nil {
+		s.server.Store(p)
+	}
+}
+
+// watchFetches returns a function that reports whether a file could not be fetched since this call. Discovery
+// needs it, because it takes most files that it cannot read for absent or invalid.
+func watchFetches(files Files) (failed func() error) {
+	tree, ok := files.(*Tree)
+	if !ok || tree.objects.promising() == nil {
+		return func() error { return nil }
+	}
+	s := tree.objects.promising()
+	before := s.unfetched.Load()
+	return func() error {
+		if last := s.unfetched.Load(); last != before {
+			return last.err
+		}
+		return nil
+	}
+}
+
+// mayLackFiles reports whether a file could not be fetched a moment ago.
+func (o *objects) mayLackFiles() bool {
+	s := o.promising()
+	return s != nil && s.unfetched.Load() != nil && time.Since(s.unfetched.Load().until) < unfetchedPause
+}
 
 // servesPartial reports whether a server can leave files out, and send them later.
 func servesPartial(adv *packp.AdvRefs) bool {
@@ -110,17 +158,35 @@ func (o *objects) provide(ids ...plumbing.Hash) error {
 	present := func(id plumbing.Hash) bool {
 		return o.contains(id) || slices.ContainsFunc(o.beside, func(other *objects) bool { return other.contains(id) })
 	}
-	missing, from := slices.DeleteFunc(slices.Clone(ids), present), s.server.Load()
+	missing := slices.DeleteFunc(slices.Clone(ids), present)
 	if len(missing) == 0 {
 		return nil
 	}
-	if from == nil {
-		return errNoServer
+	failure := s.fetchPromised(missing)
+	if failure == nil || !slices.ContainsFunc(missing, func(id plumbing.Hash) bool { return !present(id) }) { // another reader got them
+		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), syncTimeout)
+	s.unfetched.Store(failure)
+	return failure.err
+}
+
+// fetchPromised returns nil, or a failure whose cause cannot be mistaken for a fact about the files.
+func (s *store) fetchPromised(ids []plumbing.Hash) *unfetched {
+	from := s.server.Load()
+	if from == nil {
+		return &unfetched{fmt.Errorf("%w: the git server has not been reached yet", ErrNotFetched), time.Now()}
+	}
+	if last := s.unfetched.Load(); last != nil && time.Now().Before(last.until) {
+		return new(*last)
+	}
+	ctx := from.ctx
+	if ctx.Err() != nil {
+		ctx = context.Background()
+	}
+	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
 	defer cancel()
-	if err := from.fetchFiles(ctx, missing); err != nil {
-		return fmt.Errorf("fetch from %s: %w", from.where, explain(err))
+	if err := from.fetchFiles(ctx, ids); err != nil {
+		return &unfetched{fmt.Errorf("%w from %s: %s", ErrNotFetched, from.where, explain(err).Error()), time.Now().Add(unfetchedPause)}
 	}
 	return nil
 }

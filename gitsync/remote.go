@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"maps"
+	"net"
 	"net/http"
 	"path/filepath"
 	"slices"
@@ -27,15 +28,16 @@ import (
 
 // remote is a repository on a server.
 type remote struct {
-	where   location
-	branch  string
-	path    string // whose files are needed first; "" for all
-	store   *store
-	holder  string // under which the store keeps its commits
-	former  string // the folder in which release 0.4 kept them
-	maxPack int64
-	dial    func(ctx context.Context) (session, error)
-	idle    func() // lets go of connections
+	where    location
+	branch   string
+	path     string // whose files are needed first; "" for all
+	store    *store
+	holder   string        // under which the store keeps its commits
+	former   string        // the folder in which release 0.4 kept them
+	accepted plumbing.Hash // by the source; it may be older than the newest commit in that folder
+	maxPack  int64
+	dial     func(ctx context.Context) (session, error)
+	idle     func() // lets go of connections
 
 	lastTag plumbing.Hash // of the commit that was last returned: a tag can be signed without moving
 	refused plumbing.Hash // the commit that was last found unfit, and why
@@ -49,6 +51,7 @@ func newRemote(s *Syncer, source swarm.Source, where location, credential swarm.
 	r := &remote{
 		where: where, branch: source.Branch, path: partialPath(source.Path), maxPack: s.maxPack,
 		store: s.store(source), holder: holderName(source), former: filepath.Join(s.dir, holderName(source)),
+		accepted: plumbing.NewHash(source.Status.Head.Commit()),
 	}
 	r.dialWith(newHTTPClient(), credential)
 	return r
@@ -86,7 +89,7 @@ func (r *remote) open() error {
 	if err := r.store.open(); err != nil {
 		return err
 	}
-	r.store.migrate(r.holder, r.former)
+	r.store.migrate(r.holder, r.former, r.accepted)
 	return nil
 }
 
@@ -111,6 +114,7 @@ func (r *remote) kept(revision swarm.Revision) (*Commit, error) {
 
 // sync asks the server for the branch, and for its commit if that is not kept.
 func (r *remote) sync(ctx context.Context, known swarm.Revision, again bool) (commit *Commit, err error) {
+	asPromisor := &promisor{r, ctx}
 	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
 	defer cancel()
 	defer func() {
@@ -142,7 +146,7 @@ func (r *remote) sync(ctx context.Context, known swarm.Revision, again bool) (co
 	if err != nil {
 		return nil, answered{err}
 	}
-	r.store.server.Store(r)
+	r.store.offer(asPromisor)
 	return r.advance(ctx, with, adv, branch, tip, known, again)
 }
 
@@ -180,18 +184,22 @@ func (r *remote) advance(ctx context.Context, with session, adv *packp.AdvRefs, 
 func (r *remote) fetch(ctx context.Context, with session, adv *packp.AdvRefs, branch string, tip plumbing.Hash) (*Commit, error) {
 	tag := advertisedTag(adv, r.branch)
 	wants, a := []plumbing.Hash{cmp.Or(tag, asked(adv, tip))}, arrival{branch: branch, commit: tip, tag: tag}
-	first := r.wishFor(adv, wants, 1)
-	commit, err := r.receive(ctx, with, adv, first, a)
-	askedForAll := len(first.haves) == 0 && first.filter == ""
-	if err == nil || ctx.Err() != nil || askedForAll || errors.Is(err, ErrTooManyFiles) {
-		return commit, err
+	w := r.wishFor(adv, wants, 1)
+	commit, err := r.receive(ctx, with, adv, w, a)
+	for attempt := 0; err != nil && (len(w.haves) > 0 || w.filter != ""); attempt++ {
+		if _, unreachable := errors.AsType[net.Error](err); unreachable || ctx.Err() != nil || errors.Is(err, ErrTooManyFiles) {
+			break
+		}
+		if w.haves = nil; attempt > 0 { // one failure is no reason to give up the filter, and with it all later ones
+			w.filter = ""
+		}
+		if with, adv, err = r.connect(ctx); err != nil {
+			return nil, err
+		}
+		commit, err = r.receive(ctx, with, adv, w, a)
+		with.close()
 	}
-	anew, adv, err := r.connect(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer anew.close()
-	return r.receive(ctx, anew, adv, wish{wants: wants, depth: 1}, a)
+	return commit, err
 }
 
 // wishFor asks for what the store lacks of some commits. Once it has a whole one, the differences are small.

@@ -36,8 +36,10 @@ type store struct {
 	state   atomic.Pointer[manifest] // nil until the store is opened
 	suspect atomic.Bool              // a reader has met an object that is missing or damaged
 
-	cloning chan struct{}          // has a value while an empty store is filled
-	server  atomic.Pointer[remote] // that answered last; it has the files that partial commits lack
+	cloning chan struct{} // has a value while an empty store is filled
+
+	server    atomic.Pointer[promisor]
+	unfetched atomic.Pointer[unfetched] // the last failure
 
 	pinning     sync.Mutex                    // held while a submodule's commit is fetched
 	unavailable map[plumbing.Hash]unavailable // pinned commits of a submodule
@@ -84,7 +86,8 @@ type arrival struct {
 	branch      string
 	commit, tag plumbing.Hash
 	packs       []string
-	partial     bool // files may be missing
+	partial     bool          // files may be missing
+	ancestorOf  plumbing.Hash // optional: the server has only sent the history of this commit
 }
 
 // add checks that a commit can be read, and makes it the holder's newest.
@@ -132,7 +135,12 @@ func (s *store) withPacks(m *manifest, names ...string) (*manifest, error) {
 
 // readable opens an arrival's commit if nothing of it is missing. It checks only what differs from a held one.
 func (s *store) readable(ctx context.Context, m *manifest, a arrival) (*Commit, error) {
-	if !s.objects.contains(a.commit) {
+	sent := s.objects.contains(a.commit)
+	if sent && !a.ancestorOf.IsZero() {
+		known, _ := s.objects.history(maxHistory, a.ancestorOf) // empty after an error
+		_, sent = known[a.commit]
+	}
+	if !sent {
 		return nil, fmt.Errorf("commit %s: %w: %s", a.commit, errDamaged, storeRemedy)
 	}
 	commit, err := s.objects.commit(a.branch, a.commit)
@@ -174,4 +182,6 @@ func (s *store) removePacks(names []string) {
 		_ = os.Remove(filepath.Join(s.packFolder(), name+".idx"))
 	}
 	s.objects.refreshLocked()
+	clear(s.objects.folders) // they would seem to be stored
+	s.objects.held, s.objects.largest = 0, 0
 }

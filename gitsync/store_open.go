@@ -80,7 +80,7 @@ func (s *store) hasPacks(folder string, names []string) bool {
 
 // migrate moves in what release 0.4 or earlier has kept for one holder. There, the file "head" names a
 // commit and the folder of its packs. What cannot be used is fetched again.
-func (s *store) migrate(holder, dir string) {
+func (s *store) migrate(holder, dir string, accepted plumbing.Hash) {
 	file := filepath.Join(dir, "head")
 	if _, err := os.Stat(file); err != nil {
 		return
@@ -92,7 +92,8 @@ func (s *store) migrate(holder, dir string) {
 	var head string
 	if _, err := fmt.Sscanf(string(data), "%d %40s\n", &generation, &head); err == nil {
 		folder := filepath.Join(dir, fmt.Sprintf("g%06d", generation), "objects", "pack")
-		_, _ = s.admit(context.Background(), arrival{holder: holder, commit: plumbing.NewHash(head), packs: s.linkPacks(folder)})
+		_, _ = s.admit(context.Background(), arrival{holder: holder, commit: accepted, packs: s.linkPacks(folder)})
+		_, _ = s.admit(context.Background(), arrival{holder: holder, commit: plumbing.NewHash(head)})
 	}
 	generations, _ := filepath.Glob(filepath.Join(dir, "g[0-9]*"))
 	for _, name := range append(generations, file) {

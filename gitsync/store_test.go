@@ -124,7 +124,6 @@ func TestAPullRequestsObjectsAreNotTheSources(t *testing.T) {
 	r := newRepository(t)
 	head := r.push("one", map[string]string{"own/a": "1"})
 	theirs := r.pushBranch("pr", map[string]string{"foreign/a": "2"})
-	r.run(r.bare, "git", "config", "uploadpack.allowReachableSHA1InWant", "true")
 	server := newGitServer(t, r)
 	s, source := New(Config{Dir: t.TempDir()}), server.source()
 	follow(t, s, source, tokenCredential).commit(head)
@@ -145,6 +144,13 @@ func TestAPullRequestsObjectsAreNotTheSources(t *testing.T) {
 		}
 	}
 
+	r.git("switch", "-q", "pr")
+	r.push("more", nil)
+	if _, err := s.FetchRevision(t.Context(), derived(source, "main"), tokenCredential, swarm.NewRevision("main", theirs)); err == nil {
+		t.Error("the pull request's commit was found in the history of main")
+	}
+
+	r.run(r.bare, "git", "config", "uploadpack.allowReachableSHA1InWant", "true")
 	r.run(r.bare, "git", "branch", "-D", "pr")
 	pinned := source
 	pinned.ID, pinned.Branch = "pinned", theirs
@@ -271,9 +277,11 @@ func TestAKilledCompactionLosesNothing(t *testing.T) {
 func TestTheCacheOfAnEarlierReleaseIsUsed(t *testing.T) {
 	t.Parallel()
 	r := newRepository(t)
-	id := r.push("one", map[string]string{"a": "1"})
 	server, config := newGitServer(t, r), Config{Dir: t.TempDir(), Keyring: keyring(t)}
 	source := server.source()
+	r.push("accepted", map[string]string{"a": "1"})
+	source.Status.Head = fetch(t, New(config), source).Revision
+	id := r.push("refused", map[string]string{"a": "2"})
 	fetch(t, New(config), source)
 	former, shared := filepath.Join(config.Dir, holderName(source)), filepath.Join(config.Dir, repositoryName(source))
 	err := errors.Join(os.Remove(filepath.Join(shared, manifestFile)), os.Mkdir(former, 0o700), os.Rename(shared, filepath.Join(former, "g000007")),
@@ -283,12 +291,12 @@ func TestTheCacheOfAnEarlierReleaseIsUsed(t *testing.T) {
 	}
 
 	s := New(config)
-	commit, err := s.Commit(source, swarm.NewRevision("main", id))
+	commit, err := s.Commit(source, source.Status.Head)
 	if err != nil {
 		t.Fatal(err)
 	}
 	expectFile(t, commit.Tree, "a", "1")
-	if fetch(t, s, source); server.packs.Load() != 1 || diskUse(t, former) != 0 {
+	if fetch(t, s, source); server.packs.Load() != 2 || diskUse(t, former) != 0 {
 		t.Errorf("%d fetches, and %d bytes remain in the former place", server.packs.Load(), diskUse(t, former))
 	}
 }
@@ -339,7 +347,7 @@ func TestASourceWithAPathFetchesOtherFilesWhenTheyAreRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	expectFile(t, kept.Tree, "site/b/2", "5")
-	if _, err := kept.Tree.ReadFile("assets/video", 2<<20); !errors.Is(err, errNoServer) {
+	if _, err := kept.Tree.ReadFile("assets/video", 2<<20); !errors.Is(err, ErrNotFetched) {
 		t.Errorf("before the first sync: got %v, want an error that is retried", err)
 	}
 
@@ -347,6 +355,46 @@ func TestASourceWithAPathFetchesOtherFilesWhenTheyAreRead(t *testing.T) {
 	whole.ID = "whole"
 	all := fetch(t, s, whole).Tree
 	expectFetches(0, func() { expectFile(t, all, "assets/video", video+"x") })
+}
+
+func TestAFileThatCannotBeFetchedIsNotTakenForAbsent(t *testing.T) {
+	t.Parallel()
+	r := newRepository(t)
+	r.push("one", map[string]string{
+		"deploy/gitswarm.yaml": "environments: {production: {stacks: [{path: shop, files: [../../common/shop.yaml]}]}}",
+		"deploy/shop/README":   "1", "common/shop.yaml": "{name: store, services: {web: {image: web}}}", "assets/video": randomText(1 << 19),
+	})
+	r.run(r.bare, "git", "config", "uploadpack.allowFilter", "true")
+	r.run(r.bare, "git", "config", "uploadpack.allowAnySHA1InWant", "true")
+	server, dir := newGitServer(t, r), t.TempDir()
+	var failures atomic.Int64
+	server.meddle(func(next http.Handler) http.Handler {
+		return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+			if req.Method == http.MethodPost && failures.Add(-1) >= 0 {
+				w.WriteHeader(http.StatusBadGateway)
+				return
+			}
+			next.ServeHTTP(w, req)
+		})
+	})
+	s, source := New(Config{Dir: dir}), server.source()
+	source.Path = "deploy"
+	failures.Store(1)
+	tree := fetch(t, s, source).Tree
+	if size := diskUse(t, dir); size > 50_000 {
+		t.Errorf("after one failed request, %d bytes were fetched", size)
+	}
+
+	failures.Store(1)
+	for range 2 { // the second one during the pause
+		if found, err := Discover(tree, Search{Path: "deploy"}); !errors.Is(err, ErrNotFetched) {
+			t.Fatalf("got %+v, %v, want an error that is retried", found.Stacks, err)
+		}
+	}
+	s.store(source).unfetched.Store(nil)
+	if found, err := Discover(tree, Search{Path: "deploy"}); err != nil || len(found.Stacks) != 1 || found.Stacks[0].Name != "store" {
+		t.Errorf("got %+v, %v, want the stack store", found.Stacks, err)
+	}
 }
 
 func TestASourceWithAPathFetchesEverythingIfTheServerRejectsFilters(t *testing.T) {

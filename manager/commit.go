@@ -168,7 +168,9 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 		}
 	}
 	c.noteNewcomers(discovered.Listed)
-	c.noteDepartures(c.cache)
+	if err := c.noteDepartures(c.cache); err != nil {
+		return nil, err
+	}
 	return c, nil
 }
 

@@ -110,7 +110,9 @@ func (p *planner) proposal(ctx context.Context, commit *gitsync.Commit, discover
 	if change.candidates, err = p.candidates(ctx, commit, discovered.Stacks, cache, result); err != nil {
 		return nil, err
 	}
-	change.noteDepartures(cache)
+	if err := change.noteDepartures(cache); err != nil {
+		return nil, err
+	}
 	if change.rules, err = p.customRules(p.view, base); err != nil {
 		return nil, err
 	}

@@ -98,8 +98,13 @@ func (c *sourceCache) renamed() map[swarm.StackName]bool {
 }
 
 // noteDepartures records which stacks the cached tree removes or renames.
-func (p *proposal) noteDepartures(cache *sourceCache) {
+func (p *proposal) noteDepartures(cache *sourceCache) error {
 	p.removed, p.renamed = removedStacks(p.view, p.source.ID, cache, p.superseded), cache.renamed()
+	if len(p.removed) > 0 {
+		if err := p.siblings.unfetched(); err != nil {
+			return err
+		}
+	}
 	cache.gives = slices.ContainsFunc(p.removed, p.siblings.receive)
 	p.removed = slices.DeleteFunc(p.removed, p.siblings.receive)
 	p.unread = slices.Sorted(maps.Keys(cache.unread))
@@ -111,6 +116,7 @@ func (p *proposal) noteDepartures(cache *sourceCache) {
 			p.strays = append(p.strays, *record)
 		}
 	}
+	return nil
 }
 
 // removedStacks returns the stacks of a source that its tree no longer has,

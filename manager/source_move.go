@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"errors"
 	"slices"
 	"sync"
 
@@ -41,6 +42,16 @@ func (s siblings) receive(record swarm.StackRecord) bool {
 		}
 	}
 	return false
+}
+
+// unfetched returns an error if a sibling's stacks are unknown, because a file could not be fetched.
+func (s siblings) unfetched() error {
+	for _, discover := range s.others {
+		if _, err := discover(); errors.Is(err, gitsync.ErrNotFetched) {
+			return err
+		}
+	}
+	return nil
 }
 
 // release reports whether a stack belongs to a sibling that no longer has it, not even under a new name.
