@@ -28,7 +28,7 @@ var (
 
 // constraintProblems reports the services that can run on no node, or not on the node of their volume.
 func (s Snapshot) constraintProblems() (found []Problem) {
-	for _, r := range s.examined() {
+	for _, r := range s.examinedWithBorrowers() {
 		next := s.nextContent(r)
 		if next == nil || r.Removing || r.IsStopped() {
 			continue

@@ -54,7 +54,7 @@ func (c DataCheck) failing() bool { return c.Event != "" && c.Event != swarm.New
 // the cluster's state.
 func (s Snapshot) DataChecks() []DataCheck {
 	var all []DataCheck
-	for _, r := range s.examined() {
+	for _, r := range s.examinedWithBorrowers() {
 		if r.Preview != nil {
 			continue
 		}

@@ -108,7 +108,7 @@ func (s Snapshot) AwaitsRestore(id swarm.VolumeID) (swarm.SlotSet, bool) {
 
 // awaitedVolumeProblems reports the volumes that hold their services.
 func (s Snapshot) awaitedVolumeProblems() (found []Problem) {
-	for _, r := range s.examined() {
+	for _, r := range s.examinedWithBorrowers() {
 		if r.IsStopped() {
 			continue
 		}

@@ -1,6 +1,10 @@
 package status
 
-import "github.com/gitswarm/gitswarm/swarm"
+import (
+	"slices"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
 
 // About returns a snapshot whose page has only one stack, and lacks the problems that only concern others.
 // Those others still count as causes and neighbors. An empty name selects all stacks.
@@ -22,4 +26,22 @@ func (s Snapshot) inFocus(records []swarm.StackRecord) []swarm.StackRecord {
 		}
 	}
 	return nil
+}
+
+// examinedWithBorrowers is examined with the stacks that use another's volume, which may be the one in focus.
+func (s Snapshot) examinedWithBorrowers() (records []swarm.StackRecord) {
+	if s.focus == "" {
+		return s.Stacks
+	}
+	hasVolumes := slices.ContainsFunc(s.Volumes, func(v swarm.KeptVolume) bool { return s.owner(v.ID) == s.focus })
+	borrows := func(r *swarm.StackRecord) bool {
+		content, _ := s.ContentOf(Target(*r))
+		return content != nil && slices.ContainsFunc(content.Volumes, func(v swarm.Volume) bool { return v.External })
+	}
+	for i := range s.Stacks {
+		if r := &s.Stacks[i]; r.Name == s.focus || hasVolumes && borrows(r) {
+			records = append(records, *r)
+		}
+	}
+	return records
 }
