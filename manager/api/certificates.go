@@ -78,7 +78,10 @@ func hostValidator(view View) func(swarm.ServiceID, []swarm.Route) error {
 		if i, found := slices.BinarySearchFunc(endpoints, id, func(e swarm.Endpoint, id swarm.ServiceID) int { return cmp.Compare(e.Service, id) }); found {
 			current = endpoints[i].Routes
 		}
-		granted := slices.Concat(grants, previewenv.SharedDomains(id.Stack(), stacks()))
+		granted := grants
+		if record, _ := view.Stack(id.Stack()); record.Preview != nil {
+			granted = slices.Concat(grants, previewenv.SharedDomains(id.Stack(), stacks()))
+		}
 		_, err := claims.Hosts(id, cluster.Settings.Routes(wanted), current, endpoints, granted, overlap.Hides)
 		return err
 	}

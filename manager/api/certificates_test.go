@@ -19,7 +19,9 @@ func (l traefikView) Cluster() (swarm.Cluster, bool) {
 
 func (l traefikView) Grants() []swarm.Grant { return nil }
 
-func (l traefikView) Stacks() []swarm.StackRecord { return nil }
+func (l traefikView) Stack(swarm.StackName) (swarm.StackRecord, bool) {
+	return swarm.StackRecord{}, false
+}
 
 func (l traefikView) Endpoints() []swarm.Endpoint {
 	return []swarm.Endpoint{{Service: "blog/web", Routes: exampleRoutes()}, {Service: "shop/web"}}

@@ -102,7 +102,11 @@ func (s Snapshot) images(tasks []swarm.Task) map[swarm.Digest]string {
 		}
 		missing[stack][specOf(task)] = true
 	}
-	for _, record := range s.Stacks {
+	for i := range s.Stacks {
+		record := &s.Stacks[i]
+		if len(missing[record.Name]) == 0 {
+			continue
+		}
 		revisions := []swarm.Rendered{record.Accepted, record.Healthy, record.Rollout.To, record.Rollout.From}
 		for _, ended := range record.History {
 			revisions = append(revisions, ended.To)

@@ -159,8 +159,9 @@ func (t *tasks) on(node swarm.NodeID) iter.Seq[*swarm.Task] {
 
 // values copies what is yielded.
 func values[T any](yielded iter.Seq[*T]) []T {
-	var all []T
-	for value := range yielded {
+	pointers := slices.Collect(yielded) // growing a slice of large records would copy each of them several times
+	all := slices.Grow([]T(nil), len(pointers))
+	for _, value := range pointers {
 		all = append(all, *value)
 	}
 	return all
