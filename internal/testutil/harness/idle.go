@@ -11,16 +11,16 @@ import (
 func AwaitIdle() {
 	const window, maxBusy, attempts = 500 * time.Millisecond, 70 * time.Millisecond, 20
 	for range attempts {
-		before := busyTime()
-		if time.Sleep(window); busyTime()-before <= maxBusy {
+		before := BusyTime()
+		if time.Sleep(window); BusyTime()-before <= maxBusy {
 			return
 		}
 	}
 	fmt.Fprintln(os.Stderr, "the machine is not idle")
 }
 
-// busyTime returns how long all CPUs together have worked or waited for a disk.
-func busyTime() time.Duration {
+// BusyTime returns how long all CPUs together have worked or waited for a disk.
+func BusyTime() time.Duration {
 	const tick = 10 * time.Millisecond // USER_HZ
 	var user, nice, system, idle, iowait time.Duration
 	stat, _ := os.ReadFile("/proc/stat") // without it, the machine counts as idle

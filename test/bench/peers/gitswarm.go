@@ -64,6 +64,10 @@ func (g *gitswarm) start(ctx context.Context, h *lab.Host) error {
 // compose is the workload for either side; network is how it gets the hosts'.
 func compose(w workload, image, head, network, tail string) string {
 	environment := fmt.Sprintf("%q, APP_SLOW_START=24h", versionEnv+w.version)
+	if w.probed {
+		environment = fmt.Sprintf("%q", versionEnv+w.version)
+		network += fmt.Sprintf("\n    healthcheck: {test: [CMD, /app, health], interval: %s}", probeInterval)
+	}
 	if w.bad {
 		environment += ", APP_EXIT_AFTER=200ms, APP_EXIT_CODE=1"
 	}

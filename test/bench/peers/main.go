@@ -36,7 +36,7 @@ type options struct {
 func main() {
 	var o options
 	flag.IntVar(&o.rounds, "rounds", 3, "number of measurements per comparison")
-	flag.StringVar(&o.only, "only", "idle,leader,worker,deploy,replace,rollback,drain,overlay", "comma-separated benchmarks to run, or build, or stacks")
+	flag.StringVar(&o.only, "only", "idle,leader,worker,deploy,replace,rollback,drain,overlay,probes", "comma-separated benchmarks to run, or build, or stacks")
 	flag.IntVar(&o.stacks, "stacks", 500, "number of stacks in the stacks benchmark")
 	flag.StringVar(&o.engine, "engine", "", "directory with an alternative dockerd, containerd, runc and shim, prepended to PATH")
 	flag.StringVar(&o.binary, "binary", "", "absolute `path` of the gitswarm binary to measure (default: build it)")
@@ -70,6 +70,7 @@ func run(ctx context.Context, out io.Writer, o options) (err error) {
 		{"rollback", s.rollbacks},
 		{"drain", s.drains},
 		{"overlay", func(ctx context.Context) error { return s.deploys(ctx, true) }},
+		{"probes", s.probes},
 		{buildPart, s.builds},
 	}
 	for _, part := range parts {

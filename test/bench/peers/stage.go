@@ -32,6 +32,7 @@ type workload struct {
 	monitor  string
 	workers  bool // on workers only
 	overlay  bool // on its stack's default network instead of the hosts'
+	probed   bool // it serves requests, and has a health check
 }
 
 // A side is one of the two that are compared.
