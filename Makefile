@@ -544,6 +544,10 @@ bench-images: setup ## a 500 MB image to five nodes, and idle memory, paired wit
 bench-mounts: setup ## directories of up to 100,000 files and 1 GB to three nodes, and a change of one file (needs root and 10 GB of disk; TREES=FILESxBYTES,…)
 	go run ./test/bench/mounts $(if $(TREES),-trees $(TREES))
 
+.PHONY: bench-git
+bench-git: setup ## bytes fetched and stored for a large repository, paired with git, and commands among 10 and 1,000 stacks (needs root; REPO_MB=200)
+	go run ./test/bench/git -size $(or $(REPO_MB),200)
+
 .PHONY: bench-logs
 bench-logs: setup ## a search of logs on three nodes, paired with zstdgrep, and a service that logs 10 MB/s (needs root and zstdgrep; LOGS_MB=1000)
 	go run ./test/bench/logs -size $(or $(LOGS_MB),1000) -rounds $(ROUNDS)
