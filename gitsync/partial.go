@@ -23,7 +23,7 @@ const maxWantedFiles = 20_000
 // unfetchedPause is how long a server that has failed to send files is not asked for others.
 const unfetchedPause = 10 * time.Second
 
-// ErrNotFetched means that a file outside the source's path could not be fetched. It says nothing about the file.
+// ErrNotFetched means that a file outside the source's path could not be fetched. The file may well exist.
 var ErrNotFetched = errors.New("cannot fetch a file outside the source's path")
 
 // A promisor is the server that has the files which partial commits lack.
@@ -38,7 +38,7 @@ type unfetched struct {
 	until time.Time // of the pause
 }
 
-// offer makes a remote that has just answered the store's promisor, unless the current one works.
+// offer sets the promisor to a remote that has just responded, unless the current one works.
 func (s *store) offer(p *promisor) {
 	current := s.server.Load()
 	if current == nil || current.ctx.Err() != nil || s.unfetched.Load() != nil {

@@ -16,11 +16,11 @@ const (
 
 	maxHeldCommits = 50 // of one holder
 
-	// A fetch tells the server about this many of the holder's own commits, and about this many in all.
+	// A fetch names this many of the holder's own commits to the server, and this many in all.
 	maxOwnHaves, maxHaves = 3, 16
 )
 
-// A manifest says what a store contains. It is written after the packs that it lists, and never changed in place.
+// A manifest lists what a store contains. It is written after its packs, and never changed in place.
 type manifest struct {
 	Packs   []string           `json:"packs"`   // without extension, oldest first
 	Holders map[string]holding `json:"holders"` // by holderName

@@ -33,7 +33,7 @@ func (s *store) open() error {
 		s.suspect.Store(false)
 		return err
 	}
-	s.suspect.Store(false) // a reader has asked for a commit that is no longer held
+	s.suspect.Store(false) // a reader has opened a commit that is no longer held
 	return nil
 }
 

@@ -27,7 +27,7 @@ const (
 	minRoomyPids, minRoomyMemory = 256, 64 << 20
 )
 
-// ErrProbeTimeout says that a probe did not end in time and was killed.
+// ErrProbeTimeout means that a probe did not end in time and was killed.
 var ErrProbeTimeout = errors.New("timed out")
 
 // A prober is the parent of a container's health checks; see shim.Command.Repeats.
@@ -164,7 +164,7 @@ func (p *prober) await(ctx context.Context, timeout time.Duration, output io.Wri
 	}
 }
 
-// readWord reads what a parent says next, with the byte that belongs to it.
+// readWord reads the type of a parent's next message, and the byte that belongs to it.
 func readWord(from io.ByteReader) (word, argument byte, err error) {
 	if word, err = from.ReadByte(); err == nil && word != shim.Idle {
 		argument, err = from.ReadByte()
@@ -172,7 +172,7 @@ func readWord(from io.ByteReader) (word, argument byte, err error) {
 	return word, argument, err
 }
 
-// lastBytes keeps the last probeOutput bytes: a program says at its end why it
+// lastBytes keeps the last probeOutput bytes: a program's last lines explain why it
 // failed.
 type lastBytes struct {
 	mu   sync.Mutex

@@ -12,7 +12,7 @@ import (
 // Entering a container costs many times as much as running a small command in it. The parent of a health check
 // therefore stays for the next one. It sends the output through the control socket, so it needs no new files.
 
-// What the parent of a Command with Repeats says in addition.
+// Further messages from the parent of a Command with Repeats.
 const (
 	Output = 'o' // the next byte is a length, and that many bytes of output follow
 	Idle   = 'i' // nothing is left of the command, and the parent waits for another one
