@@ -52,7 +52,7 @@ networks: {default: {driver_opts: {encrypted: ""}}}
 	hidden["a user's token"] = secretOf(w.run(0, "token", "user", "ana", "--role", "admin", "-q"))
 	hidden["a certificate's private key"] = beginOfKeys(t)
 	hidden["the key of encrypted networks"] = only(t, filepath.Join(w.RunDir, "wireguard.*"))
-	only(t, filepath.Join(data, "git", "*", "g*", "objects", "pack", "*.pack")) // there is something to search
+	only(t, filepath.Join(data, "git", "*", "objects", "pack", "*.pack")) // there is something to search
 
 	w.Daemon().Stop()
 	for what, text := range hidden {
