@@ -19,6 +19,9 @@ type Handovers struct {
 	// but it still serves the claim until then.
 	Gives bool
 
+	// Takes means that the stack has yet to get a claim that another service has, or shares with it.
+	Takes bool
+
 	// Givers has, for a service that takes a domain from another stack, a healthy task that serves the domain so far.
 	Givers map[string]swarm.TaskID
 

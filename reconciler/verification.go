@@ -281,7 +281,7 @@ func persists(v swarm.Verification) bool { return v.Persists }
 // stillFails reports whether the requests that failed the last rollout keep failing. Another attempt could not be
 // judged then. No node watches a route that another service still has, so only a commit or a retry helps there.
 func (s *situation) stillFails() bool {
-	awaitsRoute := s.recovering() && (s.awaitsPeer() || len(s.view.Handovers.Receivers) > 0)
+	awaitsRoute := s.recovering() && (s.awaitsPeer() || s.view.Handovers.Takes)
 	return slices.ContainsFunc(s.rollout.Verifications, func(v swarm.Verification) bool {
 		return (v.Failure != "" || v.Persists) && (s.reportedFailing(v.Service) || awaitsRoute)
 	})

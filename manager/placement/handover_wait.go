@@ -41,6 +41,8 @@ func (p *Placer) Handovers(view *store.View, stack reconciler.View) (result reco
 		}
 	}
 	result.Givers, result.Gives = h.servingGivers(added), len(h.outgoing(dropped...)) > 0
+	hasHost := func(m move) bool { return m.to.host != "" }
+	result.Takes = len(result.Receivers) > 0 || slices.ContainsFunc(h.incoming(added...), hasHost)
 	givers := h.awaitedGivers(added)
 	waits, displaced := h.awaitedReceivers(dropped, wanted, next)
 	waits, result.Displaced = append(waits, givers...), displaced
