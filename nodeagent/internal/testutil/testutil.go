@@ -37,7 +37,8 @@ func Blocked(function string) (n int) {
 
 // ReservePort returns a loopback address that refuses TCP connections until a listener with
 // SO_REUSEADDR, such as net.Listen's, is opened on it. Unlike the port of a closed listener, the
-// kernel does not assign it to any other socket before the test ends.
+// kernel does not assign it to any other socket before the test ends. It is reserved on all IPv4
+// addresses, because other tests use the same numbers on 127.0.0.2 and above.
 func ReservePort(t testing.TB) netip.AddrPort {
 	t.Helper()
 	must := func(err error) {
@@ -45,13 +46,12 @@ func ReservePort(t testing.TB) netip.AddrPort {
 			t.Fatalf("reserve port: %v", err)
 		}
 	}
-	loopback := [4]byte{127, 0, 0, 1}
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	must(err)
 	t.Cleanup(func() { _ = unix.Close(fd) })
 	must(unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1))
-	must(unix.Bind(fd, &unix.SockaddrInet4{Addr: loopback}))
+	must(unix.Bind(fd, &unix.SockaddrInet4{}))
 	bound, err := unix.Getsockname(fd)
 	must(err)
-	return netip.AddrPortFrom(netip.AddrFrom4(loopback), uint16(bound.(*unix.SockaddrInet4).Port))
+	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), uint16(bound.(*unix.SockaddrInet4).Port))
 }
