@@ -26,7 +26,8 @@ func TestFrequentProbesShareAParent(t *testing.T) {
 	)
 	fresh := probe(isolation, 0)
 	for name, disturb := range map[string]func(){
-		"a kill": func() { probe("kill -9 $PPID; sleep 60", exitKilled) },
+		// The output exceeds a pipe's capacity, and the parent reads it only after it has reported the start.
+		"a kill": func() { probe("head -c 2000000 /dev/zero; kill -9 $PPID; sleep 60", exitKilled) },
 		"a signal": func() {
 			pid, talk := strings.TrimSpace(probe(parent, 0)), newTalk()
 			defer close(talk.frames)
