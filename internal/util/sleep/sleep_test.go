@@ -23,3 +23,21 @@ func TestSleepsUntilTheContextEnds(t *testing.T) {
 		}
 	})
 }
+
+func TestAlignedLoopsWakeTogetherAndKeepTheirInterval(t *testing.T) {
+	for _, interval := range []time.Duration{250 * time.Millisecond, time.Second, 3 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			time.Sleep(730 * time.Millisecond)
+			time.Sleep(Aligned(interval))
+			first := time.Now()
+			if offset := time.Duration(first.Nanosecond()); offset%interval != 0 {
+				t.Errorf("a loop of %s woke %s after a full second", interval, offset)
+			}
+			time.Sleep(interval / 10) // the loop's work
+			time.Sleep(Aligned(interval))
+			if took := time.Since(first); took != interval {
+				t.Errorf("a round of %s took %s", interval, took)
+			}
+		})
+	}
+}
