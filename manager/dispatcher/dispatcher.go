@@ -92,6 +92,7 @@ type Dispatcher struct {
 	contact   *contact
 	reports   *reports
 	urgent    chan struct{}      // the next heartbeat should not wait
+	recheck   chan struct{}      // the failure detector should not wait
 	refreshes chan chan struct{} // requests to bring view up to date; each is closed when that is done
 	wanted    *wakeQueue
 	leases    leases.Table
@@ -110,6 +111,7 @@ type Dispatcher struct {
 	changed  chan struct{} // closed and replaced whenever a session begins on any manager
 	unsent   pendingBeat   // for the next heartbeat to the leader
 	term     *term         // nil while another leads
+	alone    bool          // see setAlone
 	clock    clockReading
 }
 
@@ -135,6 +137,7 @@ func New(config Config) *Dispatcher {
 		contact:   newContact(),
 		reports:   newReports(config.Store, log),
 		urgent:    make(chan struct{}, 1),
+		recheck:   make(chan struct{}, 1),
 		refreshes: make(chan chan struct{}),
 		wanted:    &wakeQueue{store: config.Store, log: log, stacks: make(chan []swarm.StackName, 16)},
 		settings:  agentSettings{heartbeat: cmp.Or(config.Heartbeat, defaultHeartbeat)},

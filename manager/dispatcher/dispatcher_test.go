@@ -64,6 +64,26 @@ func TestAgentsAreToldToSpeakLessOftenOnceTheyAreMany(t *testing.T) {
 	})
 }
 
+func TestOnlyNodeSendsFewerHeartbeatsUntilAnotherJoins(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		m := newManager(t)
+		own := m.join("m1", wire.Held{})
+		sendsEvery := func(want time.Duration) {
+			t.Helper()
+			within(t, fmt.Sprint("the manager's own agent is told to send a heartbeat every ", want), func() bool {
+				own.mu.Lock()
+				defer own.mu.Unlock()
+				return own.spacing == want
+			})
+		}
+		sendsEvery(beat)
+		if other := m.join("n1", wire.Held{}); other.welcome.Heartbeat != beat/4 {
+			t.Errorf("the second node is told to send a heartbeat every %s, want %s", other.welcome.Heartbeat, beat/4)
+		}
+		sendsEvery(beat / 4)
+	})
+}
+
 func TestAnAgentHearsOfItsManagerWhileItsNodesLabelsChange(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		m := newManager(t)

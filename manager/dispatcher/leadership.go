@@ -41,15 +41,41 @@ func (d *Dispatcher) watch(ctx context.Context) error {
 	last := time.Now()
 	for {
 		d.check(time.Now())
-		interval := d.heartbeat() / 8
-		if err := sleep.For(ctx, interval); err != nil {
-			return err
+		wait := sleep.Aligned(d.checkInterval())
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-d.recheck:
+		case <-time.After(wait):
 		}
 		now := time.Now()
-		if paused := now.Sub(last) - interval; paused > 4*interval {
+		if paused := now.Sub(last) - wait; paused > d.heartbeat()/2 {
 			d.skipPause(paused, now)
 		}
 		last = now
+	}
+}
+
+func (d *Dispatcher) checkInterval() time.Duration {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.alone {
+		return d.settings.heartbeat * 5 / 8
+	}
+	return d.settings.heartbeat / 8
+}
+
+// setAlone records whether the cluster consists of this node only. Its tasks then have nowhere to
+// fail over to, so heartbeats and checks are less frequent. The caller must hold d.mu.
+func (d *Dispatcher) setAlone(alone bool) {
+	if alone == d.alone {
+		return
+	}
+	d.alone = alone
+	d.announceInterval()
+	select {
+	case d.recheck <- struct{}{}:
+	default:
 	}
 }
 
@@ -84,6 +110,8 @@ func (d *Dispatcher) check(now time.Time) {
 	defer d.mu.Unlock()
 	d.updateSettings(view, members)
 	d.setLeading(leads, view, now)
+	onlyOwnSession := len(d.sessions) == 1 && d.sessions[d.config.Local] != nil
+	d.setAlone(leads && onlyOwnSession && len(d.term.presence.nodes) == 1)
 	d.checkContact(leads, lastContact, now)
 	processed := d.processedUntil(now)
 	d.expireSessions(processed)

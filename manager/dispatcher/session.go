@@ -182,7 +182,9 @@ func (d *Dispatcher) interval() time.Duration {
 // announceInterval tells the agents how often to send heartbeats. The caller holds mu.
 func (d *Dispatcher) announceInterval() {
 	for _, s := range d.sessions {
-		s.interval = d.interval()
+		if s.interval = d.interval(); d.alone {
+			s.interval = d.settings.heartbeat
+		}
 		s.notify()
 	}
 }
@@ -200,6 +202,7 @@ func (d *Dispatcher) welcome(s *session) *wire.Welcome {
 func (d *Dispatcher) addSession(s *session, hello wire.Hello) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	d.setAlone(false)
 	if old := d.sessions[s.node]; old != nil {
 		delete(d.byID, old.id)
 		old.end(errReplaced)
