@@ -4,15 +4,11 @@ import (
 	"bufio"
 	"context"
 	"fmt"
-	"math"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/containerd/cgroups/v3/cgroup1"
-	"github.com/containerd/cgroups/v3/cgroup2"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -29,7 +25,7 @@ func (r *Runtime) Usage(ctx context.Context, ids []swarm.TaskID) ([]swarm.Usage,
 		if err != nil || l.over() || l.task == nil {
 			continue
 		}
-		usage, ok := measure(r.cgroup(containerID(id)))
+		usage, ok := measure("/sys/fs/cgroup", r.cgroup(containerID(id)), unified())
 		if !ok {
 			continue // it ended just now
 		}
@@ -39,66 +35,6 @@ func (r *Runtime) Usage(ctx context.Context, ids []swarm.TaskID) ([]swarm.Usage,
 		all = append(all, usage)
 	}
 	return all, nil
-}
-
-// measure reads a control group.
-func measure(path string) (swarm.Usage, bool) {
-	if unified() {
-		return measureUnified(path)
-	}
-	group, err := cgroup1.Load(cgroup1.StaticPath(path))
-	if err != nil {
-		return swarm.Usage{}, false
-	}
-	stat, err := group.Stat(cgroup1.IgnoreNotExist)
-	if err != nil || stat.GetCPU().GetUsage() == nil {
-		return swarm.Usage{}, false
-	}
-	usage := swarm.Usage{CPU: time.Duration(stat.CPU.Usage.Total)}
-	if memory := stat.GetMemory().GetUsage(); memory != nil {
-		usage.Memory = int64(memory.Usage - min(memory.Usage, stat.Memory.TotalInactiveFile))
-		usage.MemoryLimit = limit(memory.Limit)
-	} else {
-		usage.Memory = residentMemory(filepath.Join("/sys/fs/cgroup/cpuacct", path))
-	}
-	if stat.Pids != nil {
-		usage.Pids = int64(stat.Pids.Current)
-	}
-	for _, entry := range stat.GetBlkio().GetIoServiceBytesRecursive() {
-		switch strings.ToLower(entry.Op) {
-		case "read":
-			usage.Read += int64(entry.Value)
-		case "write":
-			usage.Written += int64(entry.Value)
-		}
-	}
-	return usage, true
-}
-
-func measureUnified(path string) (swarm.Usage, bool) {
-	group, err := cgroup2.Load(path)
-	if err != nil {
-		return swarm.Usage{}, false
-	}
-	stat, err := group.Stat()
-	if err != nil || stat.CPU == nil {
-		return swarm.Usage{}, false
-	}
-	usage := swarm.Usage{CPU: time.Duration(stat.CPU.UsageUsec) * time.Microsecond}
-	if memory := stat.GetMemory(); memory.GetUsage() > 0 {
-		usage.Memory = int64(memory.Usage - min(memory.Usage, memory.InactiveFile))
-		usage.MemoryLimit = limit(memory.UsageLimit)
-	} else {
-		usage.Memory = residentMemory(filepath.Join("/sys/fs/cgroup", path))
-	}
-	if stat.Pids != nil {
-		usage.Pids = int64(stat.Pids.Current)
-	}
-	for _, device := range stat.GetIo().GetUsage() {
-		usage.Read += int64(device.Rbytes)
-		usage.Written += int64(device.Wbytes)
-	}
-	return usage, true
 }
 
 // residentMemory sums the resident set sizes of a cgroup's processes, for a host without the memory
@@ -113,15 +49,6 @@ func residentMemory(dir string) (bytes int64) {
 		}
 	}
 	return bytes
-}
-
-// limit is 0 for what the kernel writes where there is none: the largest
-// number of whole pages.
-func limit(bytes uint64) int64 {
-	if bytes > math.MaxInt64-1<<20 {
-		return 0
-	}
-	return int64(bytes)
 }
 
 // traffic sums the bytes of a process's network interfaces but loopback.

@@ -1,0 +1,51 @@
+package runtime
+
+import (
+	"os"
+	"path/filepath"
+	"reflect"
+	"testing"
+	"time"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// The formats are those of the kernel's admin-guide/cgroup-v2.rst and admin-guide/cgroup-v1.
+func TestUsageIsTheSameInBothCgroupVersions(t *testing.T) {
+	for v2, files := range map[bool]map[string]string{
+		true: {
+			"c/cpu.stat":       "usage_usec 3000\nuser_usec 2000\n",
+			"c/memory.current": "9000\n",
+			"c/memory.max":     "max\n",
+			"c/memory.stat":    "anon 5\ninactive_file 1000\nactive_file 7\n",
+			"c/pids.current":   "4\n",
+			"c/io.stat":        "8:16 rbytes=10 wbytes=100 rios=1 wios=1\n8:0 rbytes=20 wbytes=200 rios=1 wios=1\n",
+		},
+		false: {
+			"cpuacct/c/cpuacct.usage":                 "3000000\n",
+			"memory/c/memory.usage_in_bytes":          "9000\n",
+			"memory/c/memory.limit_in_bytes":          "9223372036854771712\n",
+			"memory/c/memory.stat":                    "inactive_file 5\ntotal_inactive_file 1000\n",
+			"pids/c/pids.current":                     "4\n",
+			"blkio/c/blkio.throttle.io_service_bytes": "8:16 Read 10\n8:16 Write 100\n8:0 Read 20\n8:0 Write 200\nTotal 330\n",
+		},
+	} {
+		root := t.TempDir()
+		for name, text := range files {
+			path := filepath.Join(root, name)
+			if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+				t.Fatal(err)
+			}
+			if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		want := swarm.Usage{CPU: 3 * time.Millisecond, Memory: 8000, Pids: 4, Read: 30, Written: 300}
+		if got, exists := measure(root, "/c", v2); !exists || !reflect.DeepEqual(got, want) {
+			t.Errorf("v2=%v: got %+v, %v; want %+v", v2, got, exists, want)
+		}
+		if _, exists := measure(root, "/gone", v2); exists {
+			t.Errorf("v2=%v: a removed cgroup was measured", v2)
+		}
+	}
+}
