@@ -42,6 +42,8 @@ type local struct {
 	objects *objects
 	last    *Tree         // the tree that was last found whole
 	lastRef plumbing.Hash // what the ref named then: a tag can be signed without moving
+
+	lastCommit plumbing.Hash // that lastRef leads to
 }
 
 func newLocal(path, branch string, log *slog.Logger) *local {
@@ -111,7 +113,7 @@ func (l *local) read(ctx context.Context, known swarm.Revision) (commit *Commit,
 		return nil, err
 	}
 	commit.Tag = l.objects.tag(ref, id)
-	l.last, l.lastRef = commit.Tree, ref
+	l.last, l.lastRef, l.lastCommit = commit.Tree, ref, id
 	return commit, nil
 }
 
@@ -144,6 +146,9 @@ func (l *local) tip() (branch string, ref, commit plumbing.Hash, err error) {
 	names := refNames(l.branch)
 	for _, name := range names {
 		last, id, err := l.follow(name)
+		if err == nil && l.last != nil && id == l.lastRef { // most polls open no object
+			return shortRef(last), id, l.lastCommit, nil
+		}
 		if err == nil {
 			commit, err = l.objects.peel(id)
 			return shortRef(last), id, commit, err
