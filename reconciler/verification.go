@@ -53,7 +53,11 @@ func (s *situation) needsVerification(sv *service) bool {
 
 // isRouted reports whether a version of a service gets requests from the proxies. A giver does until the handover.
 func (s *situation) isRouted(sv *service, def *swarm.Service) bool {
-	return s.forwards(def) || (s.awaitsPeer() || s.view.Handovers.Gives) && sv.from != nil && s.forwards(sv.from)
+	if s.forwards(def) {
+		return true
+	}
+	keepsOldRoutes := s.awaitsPeer() || s.view.Handovers.Gives
+	return keepsOldRoutes && sv.from != nil && s.forwards(sv.from)
 }
 
 func (s *situation) forwards(def *swarm.Service) bool {

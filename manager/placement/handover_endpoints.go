@@ -169,6 +169,7 @@ func (h *handovers) dueAfter(decision swarm.Decision) func(move, bool) bool {
 		replicas, _ := h.stack.Record.ReplicasOf(&definition)
 		scaledToZero := replicas == 0 && !definition.Mode.PerNode()
 		able := serves || outage || scaledToZero
+		skipsMonitor := outage || !rollout.Turned.IsZero()
 		converged := rollout.Phase == swarm.PhaseHealthy || rollout.Phase == swarm.PhaseRolledBack
 		switch {
 		case turnsBack: // the target is still the revision that has just failed
@@ -177,9 +178,10 @@ func (h *handovers) dueAfter(decision swarm.Decision) func(move, bool) bool {
 			return true
 		case !dropped:
 			sharesDomain := m.to.host != "" && m.from.service.Stack() != m.to.service.Stack()
-			return able && (!sharesDomain || outage || !rollout.Turned.IsZero() || proven()[m.to.service.Name()])
+			needsProof := sharesDomain && !skipsMonitor
+			return able && (!needsProof || proven()[m.to.service.Name()])
 		case m.from.service.Stack() == m.to.service.Stack():
-			if skipsMonitor := outage || !rollout.Turned.IsZero(); serves && skipsMonitor {
+			if serves && skipsMonitor {
 				return true
 			}
 			return able && proven()[m.to.service.Name()]
