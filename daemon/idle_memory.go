@@ -28,7 +28,7 @@ func readHeap() (allocated, live uint64) {
 // allocation that triggers a release grows with the live heap.
 func releaseWhenIdle(ctx context.Context, heap func() (allocated, live uint64), release func()) error {
 	var checked, released uint64
-	for sleep.For(ctx, idleCheckInterval) == nil {
+	for sleep.For(ctx, sleep.Aligned(idleCheckInterval)) == nil {
 		allocated, live := heap()
 		if allocated-checked <= maxIdleAllocation && allocated-released >= max(minGarbage, live/2) {
 			release()

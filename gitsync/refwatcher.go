@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/fsnotify/fsnotify"
+
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 )
 
 // settle is how long refs must be quiet before they are read: git writes a
@@ -66,7 +68,7 @@ func (w *refWatcher) run() {
 		defer w.events.Close()
 		events, errors = w.events.Events, w.events.Errors
 	}
-	tick := time.NewTicker(localPoll)
+	tick := time.NewTimer(sleep.Aligned(localPoll))
 	defer tick.Stop()
 
 	var quiet <-chan time.Time
@@ -84,6 +86,7 @@ func (w *refWatcher) run() {
 			quiet = nil
 			w.signal()
 		case <-tick.C:
+			tick.Reset(sleep.Aligned(localPoll))
 			w.signal()
 		}
 	}

@@ -99,7 +99,7 @@ func (a *Agent) serveDiskUsage(ctx context.Context, _ bool) (*swarm.DiskUsage, e
 
 // watchFullDisk finds out what fills a disk that is low on space. While there is none, it reads no files.
 func (a *Agent) watchFullDisk(ctx context.Context) error {
-	for a.config.FullDisk != nil && sleep.For(ctx, fullDiskInterval) == nil {
+	for a.config.FullDisk != nil && sleep.For(ctx, sleep.Aligned(fullDiskInterval)) == nil {
 		var next swarm.DataSize
 		if dir := a.config.FullDisk(); dir != "" {
 			next = largestOn(dir, a.measureData(ctx))

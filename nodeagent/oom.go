@@ -15,7 +15,7 @@ func (a *Agent) watchOOMKills(ctx context.Context) error {
 	// The kernel increments the host's OOM counter just before the cgroup's counter. After the
 	// host's counter changes, the cgroups are therefore read again on the next poll.
 	var last, beforeLast int
-	for sleep.For(ctx, oomPollInterval) == nil {
+	for sleep.For(ctx, sleep.Aligned(oomPollInterval)) == nil {
 		total := a.runtime.HostOOMKills()
 		if total != beforeLast {
 			kills := a.runtime.OOMKills()

@@ -72,33 +72,33 @@ func (a *Agent) session(ctx context.Context, address string, patience time.Durat
 	a.identity.setProbationEnd(time.Now().Add(lasts))
 	defer a.identity.setProbationEnd(time.Time{})
 	a.outbox.repeat()
-	var heard atomic.Uint64
+	heard := make(chan struct{}, 1)
 	heartbeats := make(chan time.Duration, 1)
 	heartbeats <- welcome.Heartbeat
 	group.Go(func() error { return a.speak(ctx, stream, heartbeats, description) })
-	group.Go(func() error { return a.hear(ctx, stream, client, &heard, heartbeats) })
+	group.Go(func() error { return a.hear(ctx, stream, client, heard, heartbeats) })
 	group.Go(func() error { return a.awaitProbation(ctx, lasts) })
-	group.Go(func() error { return endOfSilence(ctx, welcome.Silence, &heard) })
+	group.Go(func() error { return endOfSilence(ctx, welcome.Silence, heard) })
 	return true, group.Wait()
 }
 
-// endOfSilence returns once nothing was heard for the time of silence. It
-// counts looks and not time: if this process stood still, the manager did not.
-func endOfSilence(ctx context.Context, silence time.Duration, heard *atomic.Uint64) error {
+// endOfSilence returns once nothing was heard for the time of silence. It counts timer intervals
+// instead of time, so that a stall of this process does not count against the manager. The first
+// half of them is a single wait, which the manager's regular messages always interrupt.
+func endOfSilence(ctx context.Context, silence time.Duration, heard <-chan struct{}) error {
 	if silence <= 0 {
 		return nil
 	}
-	tick := time.NewTicker(max(silence, leastHeartbeat) / silenceLooks)
-	defer tick.Stop()
-	var last uint64
-	for quiet := 0; quiet <= silenceLooks; quiet++ {
+	interval := max(silence, leastHeartbeat) / silenceLooks
+	for quiet := 0; quiet < silenceLooks; {
+		intervals := max(silenceLooks/2-quiet, 1)
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-tick.C:
-		}
-		if now := heard.Load(); now != last {
-			last, quiet = now, 0
+		case <-heard:
+			quiet = 0
+		case <-time.After(time.Duration(intervals) * interval):
+			quiet += intervals
 		}
 	}
 	return fmt.Errorf("no message from the manager for %s", silence)
@@ -193,7 +193,7 @@ func (a *Agent) misses(keys []swarm.NodeKey) bool {
 }
 
 // hear takes deltas, opens streams and heeds notices, until the session ends.
-func (a *Agent) hear(ctx context.Context, stream wire.Stream[wire.FromAgent, wire.FromManager], client *wire.Client, heard *atomic.Uint64, heartbeats chan time.Duration) error {
+func (a *Agent) hear(ctx context.Context, stream wire.Stream[wire.FromAgent, wire.FromManager], client *wire.Client, heard chan struct{}, heartbeats chan time.Duration) error {
 	var open sync.WaitGroup
 	defer open.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -205,7 +205,7 @@ func (a *Agent) hear(ctx context.Context, stream wire.Stream[wire.FromAgent, wir
 		if err != nil {
 			return fmt.Errorf("receive from manager: %w", err)
 		}
-		heard.Add(1)
+		poke(heard)
 		a.link.clock.observe(m.Clock, time.Now())
 		if m.Delta != nil {
 			err := a.take(*m.Delta)

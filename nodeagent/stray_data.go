@@ -24,7 +24,7 @@ type strayCheck struct {
 
 // watchStrayData reports the data that containers write outside the volumes that are backed up or have a standby copy.
 func (a *Agent) watchStrayData(ctx context.Context) error {
-	for checks := map[swarm.TaskID]strayCheck{}; sleep.For(ctx, minStrayInterval) == nil; {
+	for checks := map[swarm.TaskID]strayCheck{}; sleep.For(ctx, sleep.Aligned(minStrayInterval)) == nil; {
 		current := make(map[swarm.TaskID]strayCheck)
 		for _, w := range a.everyone() {
 			if check, watched := w.checkStrayData(ctx, checks[w.id]); watched {

@@ -142,7 +142,7 @@ func (l *loop) run(ctx context.Context) {
 	}
 	var resync <-chan time.Time
 	if l.Resync > 0 {
-		resync = time.Tick(l.Resync)
+		resync = time.After(sleep.Aligned(l.Resync))
 	}
 	deadlines := timers.New[string]()
 	for request := (Request{}); ctx.Err() == nil; {
@@ -167,6 +167,7 @@ func (l *loop) run(ctx context.Context) {
 		case <-deadlines.Fires(now()):
 		case <-resync:
 			request.Resync, keys = true, []string{All}
+			resync = time.After(sleep.Aligned(l.Resync))
 		case <-l.Wake:
 			request.Woken, keys = true, []string{All}
 		case call := <-l.Calls:

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -33,8 +34,6 @@ func (p *Peers) findNearby(ctx context.Context, state *store.Store) {
 
 // announce sends this manager's address to the local network while a node may be looking for it.
 func announce(ctx context.Context, state *store.Store, own netip.AddrPort) {
-	tick := time.NewTicker(fastAnnounceInterval)
-	defer tick.Stop()
 	for windowStart, announced := time.Now(), (time.Time{}); ; {
 		if leaderless(state) {
 			windowStart = time.Now()
@@ -44,10 +43,8 @@ func announce(ctx context.Context, state *store.Store, own netip.AddrPort) {
 			announced = time.Now()
 			_ = wire.Announce(own.Addr(), cluster, own.Port()) // best effort: the network may be down
 		}
-		select {
-		case <-ctx.Done():
+		if sleep.For(ctx, sleep.Aligned(fastAnnounceInterval)) != nil {
 			return
-		case <-tick.C:
 		}
 	}
 }
@@ -60,10 +57,13 @@ func due(inWindow bool, since time.Duration) bool {
 // listen receives the announcements of other managers while this one has no contact with a leader.
 func (p *Peers) listen(ctx context.Context, state *store.Store) {
 	for ctx.Err() == nil {
-		listenCtx, cancel := context.WithTimeout(ctx, fastAnnounceInterval)
-		if cluster := state.View().ClusterID(); cluster != "" && leaderless(state) {
-			_ = wire.Discover(listenCtx, cluster, &p.heard) // if the port is in use, only known addresses are tried
+		cluster := state.View().ClusterID()
+		if cluster == "" || !leaderless(state) {
+			_ = sleep.For(ctx, sleep.Aligned(fastAnnounceInterval)) // the loop condition checks ctx
+			continue
 		}
+		listenCtx, cancel := context.WithTimeout(ctx, fastAnnounceInterval)
+		_ = wire.Discover(listenCtx, cluster, &p.heard) // if the port is in use, only known addresses are tried
 		<-listenCtx.Done()
 		cancel()
 	}

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/manager/store"
 )
@@ -26,14 +27,7 @@ func (p *Peers) Seek(ctx context.Context, state *store.Store, more func(context.
 	var nearby sync.WaitGroup
 	defer nearby.Wait()
 	nearby.Go(func() { p.findNearby(ctx, state) })
-	tick := time.NewTicker(seekEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for sleep.For(ctx, sleep.Aligned(seekEvery)) == nil {
 		if leaderless(state) {
 			p.ask(ctx, state, append(more(ctx), p.heard.Addresses()...))
 		}

@@ -4,7 +4,12 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 )
+
+// leaderWatchInterval is below patience, so that a new follower notices its leader's silence in time.
+const leaderWatchInterval = 500 * time.Millisecond
 
 // watchLeader makes a follower stand for election soon after it has lost its leader.
 // Raft itself looks only when a timer ends that it began at some earlier time:
@@ -16,7 +21,7 @@ func (s *Store) watchLeader() {
 		s.compactLargeLog()
 		_, leader := s.raft.LeaderWithID()
 		limit := silenceLimit(s.servers(), raft.ServerID(s.node), leader)
-		moment := patience
+		moment := sleep.Aligned(leaderWatchInterval)
 		if leader != "" && s.raft.State() == raft.Follower {
 			if silent := time.Since(s.raft.LastContact()); silent < limit {
 				moment = limit - silent

@@ -72,7 +72,7 @@ func (l *Log) Keep(ctx context.Context, fetch func() (records []router.AccessRec
 			lastErr = msg
 			l.log.Warn("failed to write access log", "err", err)
 		}
-		if sleep.For(ctx, pollInterval) != nil {
+		if sleep.For(ctx, sleep.Aligned(pollInterval)) != nil {
 			return nil
 		}
 	}

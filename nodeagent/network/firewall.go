@@ -185,7 +185,7 @@ func (n *Network) watchFirewall(ctx context.Context) {
 			lastErr = err.Error()
 			n.log.Warn("failed to adapt to the host's firewall, which may drop container traffic", "err", err)
 		}
-		if sleep.For(ctx, firewallInterval) != nil {
+		if sleep.For(ctx, sleep.Aligned(firewallInterval)) != nil {
 			return
 		}
 	}

@@ -71,7 +71,8 @@ func embed(ctx context.Context, dir, runDir string) (*embedded, error) {
 			"io.containerd.server.v1.ttrpc": map[string]any{"address": address + ".ttrpc"},
 			"io.containerd.shim.v1.manager": map[string]any{"socket_dir": sockets},
 			// A removed container's files go soon, not after a hundred further changes.
-			"io.containerd.gc.v1.scheduler": map[string]any{"deletion_threshold": 1, "schedule_delay": "200ms"},
+			// The pause threshold only sets how often an idle collector wakes: every 2.5 s instead of 0.25 s.
+			"io.containerd.gc.v1.scheduler": map[string]any{"deletion_threshold": 1, "schedule_delay": "200ms", "pause_threshold": 0.002},
 		},
 		DisabledPlugins: []string{"io.containerd.metrics.v1.grpc-prometheus"}, // 1 MB of counters that are never exported
 	}

@@ -6,12 +6,14 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/kv"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
 const (
 	expiryInterval = 250 * time.Millisecond
+	unusedInterval = 500 * time.Millisecond // while the cluster does not use the store
 
 	// ttlMultiplier is how many TTLs a session outlives its last renewal. Consul documents "up to
 	// double", and Patroni relies on exactly that: it requests half of the TTL that it needs.
@@ -66,14 +68,7 @@ func (t *term) extend(session *kv.Session) bool {
 // expireSessions destroys the sessions whose lifetime is over, while this manager is the leader. Its
 // calls to currentTerm also end the blocking queries of a deposed leader.
 func (s *Server) expireSessions(ctx context.Context) {
-	tick := time.NewTicker(expiryInterval)
-	defer tick.Stop()
-	for last := time.Now(); ; {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
+	for last, interval := time.Now(), expiryInterval; sleep.For(ctx, sleep.Aligned(interval)) == nil; {
 		now := time.Now()
 		stalled := now.Sub(last)
 		if last = now; stalled < stallThreshold {
@@ -81,8 +76,10 @@ func (s *Server) expireSessions(ctx context.Context) {
 		}
 		s.quotas.forgetRemoved(s.store.View()) // followers count stale reads
 		if s.term.Load() == nil && len(s.store.View().Keyspaces()) == 0 {
-			continue // the cluster does not use the store
+			interval = unusedInterval
+			continue
 		}
+		interval = expiryInterval
 		if t, err := s.currentTerm(ctx); err == nil {
 			s.expire(ctx, t, t.overdue(s.store, now, stalled))
 		}
