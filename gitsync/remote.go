@@ -227,7 +227,7 @@ func (r *remote) receive(ctx context.Context, with session, adv *packp.AdvRefs, 
 	return commit, err
 }
 
-// download writes the pack that a wish brings, and returns its name.
+// download writes the pack that a wish brings; see store.receive.
 func (r *remote) download(ctx context.Context, with session, adv *packp.AdvRefs, w wish) (name string, err error) {
 	err = requestPack(with, adv, w, func(sent io.Reader) (err error) {
 		name, err = r.store.receive(ctx, sent, r.maxPack)

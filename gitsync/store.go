@@ -70,9 +70,33 @@ func (s *store) save(m *manifest) error {
 	return nil
 }
 
-// receive writes a pack from a server, and returns its name. It is part of the store after add.
+// receive writes a pack from a server, and returns its path without extension. Until add moves it into the
+// store, it has a directory of its own: a compaction may meanwhile remove an identical pack.
 func (s *store) receive(ctx context.Context, sent io.Reader, limit int64) (string, error) {
-	return receivePack(ctx, s.keyring, s.packFolder(), sent, limit, s.deltaBase)
+	dir, err := os.MkdirTemp(s.dir, incoming)
+	if err != nil {
+		return "", fmt.Errorf("store objects: %w", err)
+	}
+	name, err := receivePack(ctx, s.keyring, dir, sent, limit, s.deltaBase)
+	if err != nil {
+		_ = os.RemoveAll(dir) // what remains is removed by the next process
+	}
+	return filepath.Join(dir, name), err
+}
+
+// moveIn moves a received pack among the others, and returns its name. The caller holds writing.
+func (s *store) moveIn(received string) (string, error) {
+	dir, name := filepath.Split(received)
+	defer os.RemoveAll(dir)
+	for _, file := range []string{name + ".idx", name + ".pack"} {
+		if err := os.Rename(filepath.Join(dir, file), filepath.Join(s.packFolder(), file)); err != nil {
+			return "", err
+		}
+		if err := resealFile(s.keyring, s.packFolder(), file); err != nil { // the data key may have changed during the transfer
+			return "", err
+		}
+	}
+	return name, atomicfile.SyncFolder(s.packFolder())
 }
 
 // deltaBase implements pack.Kept.
@@ -85,7 +109,7 @@ type arrival struct {
 	holder      string
 	branch      string
 	commit, tag plumbing.Hash
-	packs       []string
+	packs       []string      // as receive returns them
 	partial     bool          // files may be missing
 	ancestorOf  plumbing.Hash // optional: the server has only sent the history of this commit
 }
@@ -120,12 +144,14 @@ func (s *store) admit(ctx context.Context, a arrival) (*Commit, error) {
 }
 
 // withPacks makes received packs readable, and returns a manifest that lists them.
-func (s *store) withPacks(m *manifest, names ...string) (*manifest, error) {
-	for _, name := range names { // the data key may have changed during the transfer
-		err := errors.Join(resealFile(s.keyring, s.packFolder(), name+".idx"), resealFile(s.keyring, s.packFolder(), name+".pack"))
+func (s *store) withPacks(m *manifest, received ...string) (*manifest, error) {
+	var names []string
+	for _, path := range received {
+		name, err := s.moveIn(path)
 		if err != nil {
 			return nil, fmt.Errorf("store objects: %w", err)
 		}
+		names = append(names, name)
 	}
 	if len(names) > 0 {
 		s.objects.refresh()

@@ -45,7 +45,8 @@ func (s *store) load() error {
 	}
 	files, _ := filepath.Glob(filepath.Join(s.packFolder(), "*"))
 	histories, _ := filepath.Glob(filepath.Join(s.dir, historyPrefix+"*"))
-	for _, file := range append(files, histories...) {
+	received, _ := filepath.Glob(filepath.Join(s.dir, incoming+"*"))
+	for _, file := range slices.Concat(files, histories, received) {
 		if !slices.Contains(m.Packs, strings.TrimSuffix(filepath.Base(file), filepath.Ext(file))) {
 			if err := os.RemoveAll(file); err != nil {
 				return fmt.Errorf("prune objects: %w", err)
@@ -101,20 +102,26 @@ func (s *store) migrate(holder, dir string, accepted plumbing.Hash) {
 	}
 }
 
-// linkPacks links the intact packs of another folder into the store, and returns their names.
-func (s *store) linkPacks(folder string) (names []string) {
+// linkPacks links the intact packs of another folder as if they were received, and returns their paths.
+func (s *store) linkPacks(folder string) (received []string) {
 	_ = resealFolder(context.Background(), s.keyring, folder, true) // what it leaves unreadable is skipped
 	files, _ := filepath.Glob(filepath.Join(folder, "pack-*.pack"))
 	for _, file := range files {
 		name := strings.TrimSuffix(filepath.Base(file), ".pack")
+		dir, err := os.MkdirTemp(s.dir, incoming)
+		if err != nil {
+			break
+		}
 		link := func(ext string) bool {
-			return os.Link(filepath.Join(folder, name+ext), filepath.Join(s.packFolder(), name+ext)) == nil
+			return os.Link(filepath.Join(folder, name+ext), filepath.Join(dir, name+ext)) == nil
 		}
 		if s.hasPacks(folder, []string{name}) && link(".idx") && link(".pack") {
-			names = append(names, name)
+			received = append(received, filepath.Join(dir, name))
+		} else {
+			_ = os.RemoveAll(dir) // what remains is removed by the next process
 		}
 	}
-	return names
+	return received
 }
 
 func checkPack(files sealedFolder, name string) error {

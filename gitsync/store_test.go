@@ -1,6 +1,7 @@
 package gitsync
 
 import (
+	"bytes"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -13,6 +14,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/go-git/go-git/v5/plumbing"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -410,6 +413,33 @@ func TestASourceWithAPathFetchesEverythingIfTheServerRejectsFilters(t *testing.T
 	tree := fetch(t, New(Config{Dir: t.TempDir()}), source).Tree
 	server.Close()
 	expectFile(t, tree, "other/b", "2")
+}
+
+func TestAPackSurvivesTheCompactionOfAnIdenticalOne(t *testing.T) {
+	t.Parallel()
+	r := newRepository(t)
+	id := plumbing.NewHash(r.push("one", map[string]string{"a": "1"}))
+	server, s := newGitServer(t, r), New(Config{Dir: t.TempDir()})
+	store := s.store(server.source())
+	if err := store.open(); err != nil {
+		t.Fatal(err)
+	}
+	r.git("gc", "-q")
+	packed, _ := filepath.Glob(filepath.Join(r.work, ".git", "objects", "pack", "*.pack"))
+	data, err := os.ReadFile(packed[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	first, err1 := store.receive(t.Context(), bytes.NewReader(data), 1<<20)
+	second, err2 := store.receive(t.Context(), bytes.NewReader(data), 1<<20)
+	if err := errors.Join(err1, err2, store.addFiles(t.Context(), first), store.compact(t.Context())); err != nil { // no holder needs it
+		t.Fatal(err)
+	}
+	commit, err := store.add(t.Context(), arrival{holder: "late", branch: "main", commit: id, packs: []string{second}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	expectFile(t, commit.Tree, "a", "1")
 }
 
 func TestCommitOnTopOfTheBranchNeedsNoHistory(t *testing.T) {
