@@ -15,6 +15,9 @@ import (
 
 // open loads what an earlier process kept. It empties a store that is damaged, so that it is fetched again.
 func (s *store) open() error {
+	if _, err := os.Stat(s.packFolder()); err != nil { // an operator may delete the cache at any time
+		s.suspect.Store(true)
+	}
 	if s.state.Load() != nil && !s.suspect.Load() {
 		return nil
 	}
@@ -26,6 +29,7 @@ func (s *store) open() error {
 	m := s.state.Load()
 	switch {
 	case m == nil:
+		s.suspect.Store(false)
 		return s.load()
 	case s.suspect.Load() && !s.isIntact(m):
 		err := s.save(&manifest{})

@@ -442,6 +442,19 @@ func TestAPackSurvivesTheCompactionOfAnIdenticalOne(t *testing.T) {
 	expectFile(t, commit.Tree, "a", "1")
 }
 
+func TestADeletedStoreIsFetchedAgain(t *testing.T) {
+	t.Parallel()
+	r := newRepository(t)
+	r.push("one", map[string]string{"a": "1"})
+	server, s := newGitServer(t, r), New(Config{Dir: t.TempDir()})
+	fetch(t, s, server.source())
+	if err := os.RemoveAll(s.store(server.source()).dir); err != nil {
+		t.Fatal(err)
+	}
+	r.push("two", map[string]string{"b": "2"})
+	expectFile(t, fetch(t, s, server.source()).Tree, "a", "1")
+}
+
 func TestCommitOnTopOfTheBranchNeedsNoHistory(t *testing.T) {
 	t.Parallel()
 	r := newRepository(t)
