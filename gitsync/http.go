@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -176,10 +177,20 @@ func (s *httpSession) do(method, path, query string, body []byte) (*http.Respons
 		if refused || response.StatusCode == http.StatusNotFound {
 			err = denied{err}
 		}
+		if slices.Contains(overloadStatuses, response.StatusCode) {
+			err = overloaded{err}
+		}
 		return nil, err
 	}
 	return response, nil
 }
+
+// overloaded marks a response that says nothing about the request, so that it can be repeated unchanged.
+type overloaded struct{ error }
+
+func (o overloaded) Unwrap() error { return o.error }
+
+var overloadStatuses = []int{http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout}
 
 func (s *httpSession) checkStatus(response *http.Response) error {
 	switch code := response.StatusCode; {

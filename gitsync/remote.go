@@ -190,8 +190,14 @@ func (r *remote) fetch(ctx context.Context, with session, adv *packp.AdvRefs, br
 		if _, unreachable := errors.AsType[net.Error](err); unreachable || ctx.Err() != nil || errors.Is(err, ErrTooManyFiles) {
 			break
 		}
-		if w.haves = nil; attempt > 0 { // one failure is no reason to give up the filter, and with it all later ones
-			w.filter = ""
+		switch _, busy := errors.AsType[overloaded](err); {
+		case busy && attempt > 0: // asking for more would not help
+			return nil, err
+		case busy:
+		case attempt == 0: // one failure is no reason to give up the filter, and with it all later ones
+			w.haves = nil
+		default:
+			w.haves, w.filter = nil, ""
 		}
 		if with, adv, err = r.connect(ctx); err != nil {
 			return nil, err

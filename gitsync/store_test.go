@@ -382,10 +382,14 @@ func TestAFileThatCannotBeFetchedIsNotTakenForAbsent(t *testing.T) {
 	})
 	s, source := New(Config{Dir: dir}), server.source()
 	source.Path = "deploy"
+	failures.Store(2)
+	if _, err := s.Fetch(t.Context(), source, tokenCredential); err == nil {
+		t.Error("an overloaded server was asked a third time")
+	}
 	failures.Store(1)
 	tree := fetch(t, s, source).Tree
 	if size := diskUse(t, dir); size > 50_000 {
-		t.Errorf("after one failed request, %d bytes were fetched", size)
+		t.Errorf("after failed requests, %d bytes were fetched", size)
 	}
 
 	failures.Store(1)
