@@ -38,12 +38,13 @@ type unfetched struct {
 	until time.Time // of the pause
 }
 
-// offer sets the promisor to a remote that has just responded, unless the current one works.
+// offer sets the promisor to a remote that has just responded, because the credential of another one may have
+// been revoked. A running context is kept: that of a plan ends with its fetch.
 func (s *store) offer(p *promisor) {
-	current := s.server.Load()
-	if current == nil || current.ctx.Err() != nil || s.unfetched.Load() != nil {
-		s.server.Store(p)
+	if current := s.server.Load(); current != nil && current.ctx.Err() == nil {
+		p.ctx = current.ctx
 	}
+	s.server.Store(p)
 }
 
 // watchFetches returns a function that reports whether a file could not be fetched since this call. Discovery

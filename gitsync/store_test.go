@@ -48,6 +48,11 @@ func (r *repository) pushBranch(name string, files map[string]string) string {
 	return r.push(name, files)
 }
 
+func (r *repository) allowFilters() {
+	r.run(r.bare, "git", "config", "uploadpack.allowFilter", "true")
+	r.run(r.bare, "git", "config", "uploadpack.allowAnySHA1InWant", "true")
+}
+
 // expire makes the holders that a sweep may forget old enough for it.
 func (s *store) expire() {
 	m := s.state.Load().withPacks()
@@ -309,8 +314,7 @@ func TestASourceWithAPathFetchesOtherFilesWhenTheyAreRead(t *testing.T) {
 	r, video := newRepository(t), randomText(1<<19)
 	first := r.push("one", map[string]string{"deploy/shop/a": "1", "top": "1", "common/env": "6", "site/a/1": "1", "site/b/2": "2", "assets/video": video})
 	r.pushBranch("pr", map[string]string{"deploy/shop/b": "1", "common/other": "1"})
-	r.run(r.bare, "git", "config", "uploadpack.allowFilter", "true")
-	r.run(r.bare, "git", "config", "uploadpack.allowAnySHA1InWant", "true")
+	r.allowFilters()
 	server, config := newGitServer(t, r), Config{Dir: t.TempDir(), Keyring: keyring(t), PollEvery: time.Hour}
 	sent, s, source := countBytes(server), New(config), server.source()
 	source.Path = "./deploy/"
@@ -367,8 +371,7 @@ func TestAFileThatCannotBeFetchedIsNotTakenForAbsent(t *testing.T) {
 		"deploy/gitswarm.yaml": "environments: {production: {stacks: [{path: shop, files: [../../common/shop.yaml]}]}}",
 		"deploy/shop/README":   "1", "common/shop.yaml": "{name: store, services: {web: {image: web}}}", "assets/video": randomText(1 << 19),
 	})
-	r.run(r.bare, "git", "config", "uploadpack.allowFilter", "true")
-	r.run(r.bare, "git", "config", "uploadpack.allowAnySHA1InWant", "true")
+	r.allowFilters()
 	server, dir := newGitServer(t, r), t.TempDir()
 	var failures atomic.Int64
 	server.meddle(func(next http.Handler) http.Handler {
@@ -457,6 +460,28 @@ func TestADeletedStoreIsFetchedAgain(t *testing.T) {
 	}
 	r.push("two", map[string]string{"b": "2"})
 	expectFile(t, fetch(t, s, server.source()).Tree, "a", "1")
+}
+
+func TestFilesAreFetchedWithTheCredentialThatWorkedLast(t *testing.T) {
+	t.Parallel()
+	r := newRepository(t)
+	first := r.push("one", map[string]string{"a/1": "1", "b/2": "2", "common/env": "3"})
+	r.allowFilters()
+	server, s := newGitServer(t, r), New(Config{Dir: t.TempDir(), PollEvery: time.Hour})
+	var revoked atomic.Bool
+	server.meddle(func(next http.Handler) http.Handler {
+		return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+			if user, password, _ := req.BasicAuth(); password == "old" && !revoked.Load() {
+				req.SetBasicAuth(user, token)
+			}
+			next.ServeHTTP(w, req)
+		})
+	})
+	a, b := server.source(), server.source()
+	a.Path, b.ID, b.Path = "a", "b", "b"
+	follow(t, s, a, swarm.Credential{Password: "old"}).commit(first)
+	revoked.Store(true)
+	expectFile(t, fetch(t, s, b).Tree, "common/env", "3")
 }
 
 func TestCommitOnTopOfTheBranchNeedsNoHistory(t *testing.T) {
