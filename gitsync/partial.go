@@ -156,19 +156,20 @@ func (o *objects) provide(ids ...plumbing.Hash) error {
 	if s == nil {
 		return nil
 	}
-	present := func(id plumbing.Hash) bool {
-		return o.contains(id) || slices.ContainsFunc(o.beside, func(other *objects) bool { return other.contains(id) })
-	}
-	missing := slices.DeleteFunc(slices.Clone(ids), present)
+	missing := slices.DeleteFunc(slices.Clone(ids), o.isPresent)
 	if len(missing) == 0 {
 		return nil
 	}
 	failure := s.fetchPromised(missing)
-	if failure == nil || !slices.ContainsFunc(missing, func(id plumbing.Hash) bool { return !present(id) }) { // another reader got them
+	if failure == nil || !slices.ContainsFunc(missing, func(id plumbing.Hash) bool { return !o.isPresent(id) }) { // another reader got them
 		return nil
 	}
 	s.unfetched.Store(failure)
 	return failure.err
+}
+
+func (o *objects) isPresent(id plumbing.Hash) bool {
+	return o.contains(id) || slices.ContainsFunc(o.beside, func(other *objects) bool { return other.contains(id) })
 }
 
 // fetchPromised returns nil, or a failure whose cause cannot be mistaken for a fact about the files.

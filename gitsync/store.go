@@ -40,6 +40,7 @@ type store struct {
 
 	server    atomic.Pointer[promisor]
 	unfetched atomic.Pointer[unfetched] // the last failure
+	readAhead readAhead
 
 	pinning     sync.Mutex                    // held while a submodule's commit is fetched
 	unavailable map[plumbing.Hash]unavailable // pinned commits of a submodule

@@ -484,6 +484,31 @@ func TestFilesAreFetchedWithTheCredentialThatWorkedLast(t *testing.T) {
 	expectFile(t, fetch(t, s, b).Tree, "common/env", "3")
 }
 
+func TestListingManyDirectoriesTakesFewFetches(t *testing.T) {
+	t.Parallel()
+	r := newRepository(t)
+	files := map[string]string{"deploy/a": "1", "apps/README": "2", "apps/web/README": "3", "apps/video/1": randomText(1 << 19)}
+	dirs := []string{"apps", "apps/web"}
+	for i := range 200 {
+		dirs = append(dirs, fmt.Sprintf("apps/web/site/%d/%d", i/2, i))
+		files[dirs[len(dirs)-1]+"/index.html"] = fmt.Sprint("page ", i)
+	}
+	r.push("one", files)
+	r.allowFilters()
+	server := newGitServer(t, r)
+	sent, source := countBytes(server), server.source()
+	source.Path = "deploy"
+	tree := fetch(t, New(Config{Dir: t.TempDir()}), source).Tree
+	for _, dir := range dirs {
+		if _, err := tree.ReadDir(dir); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if server.packs.Load() > 20 || sent.Load() > 100_000 {
+		t.Errorf("%d fetches brought %d bytes", server.packs.Load(), sent.Load())
+	}
+}
+
 func TestCommitOnTopOfTheBranchNeedsNoHistory(t *testing.T) {
 	t.Parallel()
 	r := newRepository(t)

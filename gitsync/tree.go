@@ -123,7 +123,7 @@ func (t *Tree) ReadFile(path string, limit int64) ([]byte, error) {
 
 // ReadDir returns what a folder holds, by name. Links in it are not followed.
 func (t *Tree) ReadDir(path string) ([]Entry, error) {
-	_, entry, err := t.find(path)
+	resolved, entry, err := t.find(path)
 	if err == nil && !entry.IsDir() {
 		err = errors.New("is not a directory")
 	}
@@ -132,7 +132,7 @@ func (t *Tree) ReadDir(path string) ([]Entry, error) {
 	}
 	dir, entries, err := entry.open()
 	if err == nil {
-		err = dir.tree.objects.provide(fileIDs(entries)...)
+		err = t.provideListed(resolved, dir.tree.objects, entries)
 	}
 	if err != nil {
 		return nil, t.failed(path, err)
