@@ -42,6 +42,7 @@ type child struct {
 	out    *bufio.Reader
 	stderr *tail
 	folder string
+	waited time.Duration // for the tree, during the last project
 }
 
 func start(limits Limits) (*child, error) {
@@ -134,6 +135,8 @@ func (w *worker) render(ctx context.Context, from *files.Confined, project Proje
 		return result, failed
 	case used && !late.Load(), late.Load() && len(from.Submodules) > submodules: // a fetch may have taken the time
 		return w.render(ctx, from, project)
+	case late.Load() && ended.waited > w.limits.Wall/2: // no fault of the file, and what was fetched is kept
+		return rendered{}, fmt.Errorf("fetching its files took longer than %s; will retry", w.limits.Wall)
 	}
 	return died(project, w.limits, late.Load(), ended, err)
 }
@@ -169,6 +172,7 @@ func firstLine(said string, cause error) string {
 // converse sends a project and answers questions until the result is there.
 // Failed is an error of the tree; err one of the child.
 func (c *child) converse(from *files.Confined, project Project) (result rendered, failed, err error) {
+	c.waited = 0
 	if err := writeFrame(c.in, frame{Render: &project}); err != nil {
 		return rendered{}, nil, err
 	}
@@ -187,7 +191,9 @@ func (c *child) converse(from *files.Confined, project Project) (result rendered
 		case message.Ask == nil:
 			return rendered{}, nil, errors.New("the compose loader sent an empty message")
 		}
+		asked := time.Now()
 		reply := answerFrom(from, *message.Ask)
+		c.waited += time.Since(asked)
 		if err := writeFrame(c.in, frame{Answer: &reply}); err != nil {
 			return rendered{}, nil, err
 		}

@@ -35,6 +35,33 @@ func program(t *testing.T, script string) Limits {
 
 var simple = treeOf("services: {web: {image: web}}\n")
 
+type slowTree struct {
+	Tree
+	delay time.Duration
+}
+
+func (s slowTree) ReadFile(name string, limit int64) ([]byte, error) {
+	time.Sleep(s.delay)
+	return s.Tree.ReadFile(name, limit)
+}
+
+func TestAProjectIsNotRefusedForASlowGitServer(t *testing.T) {
+	t.Parallel()
+	question, err := os.Create(filepath.Join(t.TempDir(), "question"))
+	if err == nil {
+		err = errors.Join(writeFrame(question, frame{Ask: &ask{What: "read", Path: "shop/compose.yaml", Limit: 1000}}), question.Close())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	limits := program(t, "cat "+question.Name()+"; exec sleep 60")
+	limits.Wall = 5 * time.Second
+	_, err = Load(t.Context(), limits, slowTree{simple, limits.Wall}, Project{Dir: "shop", Files: []string{"shop/compose.yaml"}})
+	if _, refused := errors.AsType[*Error](err); refused || err == nil || !strings.Contains(err.Error(), "will retry") {
+		t.Errorf("got %v, want an error that is retried", err)
+	}
+}
+
 func TestAChildThatMisbehavesCostsItsProjectAlone(t *testing.T) {
 	for script, want := range map[string]string{
 		"exec sleep 60":                                          "takes longer than 300ms to load",
