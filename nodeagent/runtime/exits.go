@@ -196,6 +196,7 @@ func (r *Runtime) Stop(ctx context.Context, id swarm.TaskID, name string, grace 
 
 	if !r.startedAt(containerID(id)).IsZero() && grace > 0 {
 		r.deferPauses(containerID(id))() // the grace period must not run while the container is frozen
+		l.probing.stop()
 		awaitCallers(ctx, int(l.task.Pid()))
 		if err := l.signal(ctx, name); err != nil && l.pid(ctx) != 0 { // else it ends already, and its shim answers no more
 			return fmt.Errorf("stop %s: %w", id, err)

@@ -38,8 +38,17 @@ type prober struct {
 
 // probing is what a container keeps between two health checks.
 type probing struct {
-	idle atomic.Pointer[prober]
-	last atomic.Pointer[time.Time]
+	idle     atomic.Pointer[prober]
+	last     atomic.Pointer[time.Time]
+	stopping atomic.Bool
+}
+
+// stop lets no parent stay any longer, because a container's init process may wait for all other processes.
+func (s *probing) stop() {
+	s.stopping.Store(true)
+	if p := s.idle.Swap(nil); p != nil {
+		p.end()
+	}
 }
 
 // Probe runs argv in a running task, as its health check does: with the
@@ -64,6 +73,9 @@ func (r *Runtime) probe(ctx context.Context, id swarm.TaskID, argv []string, tim
 	stays := idle && last != nil && began.Sub(*last) < frequentProbes && p.hasRoom()
 	if !stays || !p.life.probing.idle.CompareAndSwap(nil, p) {
 		p.end()
+	}
+	if p.life.probing.stopping.Load() {
+		p.life.probing.stop()
 	}
 	switch {
 	case errors.Is(err, ErrProbeTimeout):

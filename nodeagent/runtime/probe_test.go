@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gitswarm/gitswarm/nodeagent/runtime/shim"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -67,5 +68,20 @@ func TestNoParentStaysInAContainerWithLowLimits(t *testing.T) {
 		if first := inside(t, c.ID, "echo $PPID"); inside(t, c.ID, "echo $PPID") == first {
 			t.Errorf("with %+v, the parent has stayed", limits)
 		}
+	}
+}
+
+func TestAnIdleParentDoesNotDelayAStop(t *testing.T) {
+	r := shared.open(t)
+	c := started(t, shell(t, "trap 'while kill -0 -1; do sleep 0.01; done; exit 7' TERM; touch /tmp/ready; while :; do sleep 0.05; done"))
+	inside(t, c.ID, "until test -e /tmp/ready; do sleep 0.01; done")
+	if first := inside(t, c.ID, "echo $PPID"); inside(t, c.ID, "echo $PPID") != first {
+		t.Fatal("the parent has not stayed")
+	}
+	if err := r.Stop(t.Context(), c.ID, "", shim.StaysFor*3/4); err != nil {
+		t.Fatal(err)
+	}
+	if exit := ended(t, c.ID); exit.Code != 7 {
+		t.Errorf("got %+v, want the handler's exit code 7", exit)
 	}
 }
