@@ -152,15 +152,14 @@ func (r *remote) sync(ctx context.Context, known swarm.Revision, again bool) (co
 
 // advance gives the commit that the branch names, unless it is known.
 func (r *remote) advance(ctx context.Context, with session, adv *packp.AdvRefs, branch string, tip plumbing.Hash, known swarm.Revision, again bool) (commit *Commit, err error) {
-	m, tag := r.store.state.Load(), advertisedTag(adv, r.branch)
-	held := m.holds(r.holder, tip)
-	if held && swarm.NewRevision(branch, tip.String()) == known && tag == r.lastTag {
+	tag := advertisedTag(adv, r.branch)
+	if r.store.state.Load().holds(r.holder, tip) && swarm.NewRevision(branch, tip.String()) == known && tag == r.lastTag {
 		return nil, nil
 	}
-	// Another holder's commit is used only if a ref names it. Otherwise the server decides whether to send it.
-	stored := (held || branch != byItself) && m.has(tip, r.path != "") && (tag.IsZero() || r.store.objects.tag(tag, tip) != nil)
+	a := arrival{branch: branch, commit: tip, tag: tag, partial: r.path != ""}
+	stored := r.canReuse(a)
 	if stored {
-		commit, err = r.add(ctx, arrival{branch: branch, commit: tip, tag: tag, partial: r.path != ""})
+		commit, err = r.add(ctx, a)
 	}
 	if !stored || err != nil {
 		if tip == r.refused && !again {
@@ -178,6 +177,16 @@ func (r *remote) advance(ctx context.Context, with session, adv *packp.AdvRefs, 
 	}
 	commit.Tag, r.lastTag = r.store.objects.tag(tag, tip), tag
 	return commit, nil
+}
+
+// canReuse reports whether the store can provide an arrival without a fetch.
+func (r *remote) canReuse(a arrival) bool {
+	m := r.store.state.Load()
+	// Another holder's commit is used only if a ref names it. Otherwise the server decides whether to send it.
+	allowed := a.branch != byItself || m.holds(r.holder, a.commit)
+	hasCommit := m.has(a.commit, a.partial)
+	hasTag := a.tag.IsZero() || r.store.objects.tag(a.tag, a.commit) != nil
+	return allowed && hasCommit && hasTag
 }
 
 // fetch gets what is missing of a commit or, if that does not give a whole commit, all of it.
