@@ -107,21 +107,12 @@ func (s *Syncer) Watch(ctx context.Context, source swarm.Source, credential swar
 	s.mu.Lock()
 	s.watched[holderName(source)] = watchedSource{source, credential, ctx}
 	s.mu.Unlock()
-	return s.watch(ctx, source, credential, nudge, report, nil)
-}
-
-// watch is Watch for any ref. The commits of a ref other than the source's own are unreviewed.
-func (s *Syncer) watch(ctx context.Context, source swarm.Source, credential swarm.Credential, nudge <-chan struct{}, report func(Report), other *unreviewed) error {
-	from, err := s.open(source, credential)
+	from, err := s.openToSync(source, credential, nil)
 	if err != nil {
-		return fmt.Errorf("watch source %s: %w", source.ID, err)
+		return err
 	}
 	defer from.close()
 
-	from.access.unreviewed = other
-	if server, ok := from.large.(*largeServer); ok {
-		server.use(credential)
-	}
 	w := watch{origin: from, source: source.ID, nudge: nudge, report: report}
 	w.poll = source.Poll
 	if w.poll <= 0 {
@@ -131,29 +122,44 @@ func (s *Syncer) watch(ctx context.Context, source swarm.Source, credential swar
 	return nil
 }
 
+// openToSync opens an origin that will ask its server. The commits of a ref other than the source's own are unreviewed.
+func (s *Syncer) openToSync(source swarm.Source, credential swarm.Credential, other *unreviewed) (linkedOrigin, error) {
+	from, err := s.open(source, credential)
+	if err != nil {
+		return from, fmt.Errorf("watch source %s: %w", source.ID, err)
+	}
+	from.access.unreviewed = other
+	if server, ok := from.large.(*largeServer); ok {
+		server.use(credential)
+	}
+	return from, nil
+}
+
 // Fetch reads the newest commit of a source's branch once. Whoever fetches something else than
 // what the source follows gives it an ID of its own, which begins with the source's: Commit then
 // opens the result only for that ID. The credential is used only for submodules that the commit
 // source.Status.Head names too.
 func (s *Syncer) Fetch(ctx context.Context, source swarm.Source, credential swarm.Credential) (*Commit, error) {
+	return s.fetch(ctx, source, credential, nil)
+}
+
+// fetch is Fetch for one of several branches that an operation reads together. shared may be nil.
+func (s *Syncer) fetch(ctx context.Context, source swarm.Source, credential swarm.Credential, shared *sharedRefs) (*Commit, error) {
 	ctx, stop := context.WithCancel(ctx)
-	defer stop()
-	var first Report
-	err := s.watch(ctx, source, credential, nil, func(answer Report) {
-		if first.Source == "" {
-			first = answer
-		}
-		stop()
-	}, &unreviewed{credential})
-	switch {
-	case err != nil:
+	defer stop() // so that the origin ceases to be the store's promisor
+	from, err := s.openToSync(source, credential, &unreviewed{credential})
+	if err != nil {
 		return nil, err
-	case first.Problem != nil:
-		return nil, first.Problem
-	case first.Commit == nil:
+	}
+	defer from.close()
+	if r, ok := from.origin.(*remote); ok {
+		r.shared = shared
+	}
+	commit, err := from.sync(ctx, "", false)
+	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
-	return first.Commit, nil
+	return commit, err
 }
 
 // Commit opens a commit that Watch has reported before, for a leader that

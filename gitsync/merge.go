@@ -32,12 +32,13 @@ type Merged struct {
 // commits are held under the source's ID, so a caller that fetches an untracked branch must use a
 // separate ID, as with Fetch.
 func (s *Syncer) Merge(ctx context.Context, source swarm.Source, credential swarm.Credential, into string) (*Merged, error) {
-	theirs, err := s.Fetch(ctx, source, credential)
+	var refs sharedRefs
+	theirs, err := s.fetch(ctx, source, credential, &refs)
 	if err != nil {
 		return nil, err
 	}
 	source.Branch = into
-	ours, err := s.Fetch(ctx, source, credential)
+	ours, err := s.fetch(ctx, source, credential, &refs)
 	if err != nil {
 		return nil, err
 	}

@@ -99,6 +99,38 @@ func TestMergeOverEveryTransport(t *testing.T) {
 	}
 }
 
+func TestMergeListsRefsOnceAndSeesEveryPush(t *testing.T) {
+	t.Parallel()
+	r := newRepository(t)
+	first := r.push("one", map[string]string{"a": "1", "b": "1"})
+	r.pushBranch("feature", map[string]string{"a": "2"})
+	server := newGitServer(t, r)
+	s := New(Config{Dir: t.TempDir()})
+	merge := func(head string) (listings int64) {
+		t.Helper()
+		before := server.asks.Load()
+		merged, err := s.Merge(t.Context(), derived(server.source(), "feature"), tokenCredential, "main")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if want := swarm.NewRevision("main", head); merged.Into != want {
+			t.Errorf("merged into %s, want %s", merged.Into, want)
+		}
+		expectFile(t, merged.Commit.Tree, "a", "2")
+		return server.asks.Load() - before
+	}
+
+	fetch(t, s, server.source())
+	if listings := merge(first); listings != 1 {
+		t.Errorf("the refs were listed %d times, want once", listings)
+	}
+	merge(r.push("not synced yet", map[string]string{"b": "2"}))
+	r.git("push", "-q", "--force", r.bare, first+":refs/heads/main")
+	if listings := merge(first); listings != 1 {
+		t.Errorf("after a force-push to a stored commit, the refs were listed %d times, want once", listings)
+	}
+}
+
 // countBytes returns a counter of the bytes that server sends.
 func countBytes(server *gitServer) *atomic.Int64 {
 	var sent atomic.Int64

@@ -37,12 +37,17 @@ type remote struct {
 	accepted plumbing.Hash // by the source; it may be older than the newest commit in that folder
 	maxPack  int64
 	dial     func(ctx context.Context) (session, error)
-	idle     func() // lets go of connections
+	idle     func()      // lets go of connections
+	shared   *sharedRefs // optional
 
 	lastTag plumbing.Hash // of the commit that was last returned: a tag can be signed without moving
 	refused plumbing.Hash // the commit that was last found unfit, and why
 	because error
 }
+
+// sharedRefs lets the fetches of one operation use one listing of the server's refs, which is often larger
+// than their packs. It must not outlive the operation: a later one would miss the pushes in between.
+type sharedRefs struct{ adv *packp.AdvRefs }
 
 func newRemote(s *Syncer, source swarm.Source, where location, credential swarm.Credential) *remote {
 	if where.scheme == schemeHTTP && (credential.Password != "" || credential.GitHubAppID != "") && !loopback(where.url.Hostname()) {
@@ -133,6 +138,13 @@ func (r *remote) sync(ctx context.Context, known swarm.Revision, again bool) (co
 	}
 	defer cloned()
 
+	if a, ok := r.listedAndStored(); ok {
+		r.store.offer(asPromisor)
+		if commit, err := r.add(ctx, a); err == nil { // otherwise a fetch repairs the store, or reports the error
+			commit.Tag = r.store.objects.tag(a.tag, a.commit)
+			return commit, nil
+		}
+	}
 	with, err := r.dial(ctx)
 	if err != nil {
 		return nil, err
@@ -146,8 +158,22 @@ func (r *remote) sync(ctx context.Context, known swarm.Revision, again bool) (co
 	if err != nil {
 		return nil, answered{err}
 	}
+	if r.shared != nil {
+		r.shared.adv = adv
+	}
 	r.store.offer(asPromisor)
 	return r.advance(ctx, with, adv, branch, tip, known, again)
+}
+
+// listedAndStored finds the branch among the shared refs, and reports whether its commit needs no fetch.
+// A fetch begins with a listing of its own, because servers may refuse a commit that is no longer a tip.
+func (r *remote) listedAndStored() (arrival, bool) {
+	if r.shared == nil || r.shared.adv == nil {
+		return arrival{}, false
+	}
+	branch, tip, err := pickBranch(r.shared.adv, nil, r.branch)
+	a := arrival{branch: branch, commit: tip, tag: advertisedTag(r.shared.adv, r.branch), partial: r.path != ""}
+	return a, err == nil && r.canReuse(a)
 }
 
 // advance gives the commit that the branch names, unless it is known.
