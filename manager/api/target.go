@@ -57,11 +57,12 @@ func (s lookup) tasksOf(target string) ([]swarm.Task, error) {
 	}
 
 	var found []swarm.Task
-	for _, record := range s.Stacks {
-		if chosen.stack != "" && record.Name != chosen.stack {
+	for i := range s.Stacks {
+		name := s.Stacks[i].Name
+		if chosen.stack != "" && name != chosen.stack {
 			continue
 		}
-		for _, task := range s.Tasks[record.Name] {
+		for _, task := range s.Tasks[name] {
 			if chosen.names(task) {
 				found = append(found, task)
 			}

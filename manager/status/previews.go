@@ -23,9 +23,9 @@ type PreviewMark struct {
 // affect the reported health of the cluster.
 func (s Snapshot) split() (production Snapshot, previews []swarm.StackRecord) {
 	isPreview := map[swarm.StackName]bool{}
-	for _, record := range s.Stacks {
-		if record.Preview != nil {
-			previews, isPreview[record.Name] = append(previews, record), true
+	for i := range s.Stacks {
+		if record := &s.Stacks[i]; record.Preview != nil {
+			previews, isPreview[record.Name] = append(previews, *record), true
 		}
 	}
 	if len(previews) == 0 {

@@ -123,9 +123,9 @@ func (s Snapshot) NodeState(id swarm.NodeID) swarm.NodeState {
 
 // Record finds a stack.
 func (s Snapshot) Record(name swarm.StackName) (swarm.StackRecord, bool) {
-	for _, record := range s.Stacks {
-		if record.Name == name {
-			return record, true
+	for i := range s.Stacks { // records are too large to copy in a search
+		if s.Stacks[i].Name == name {
+			return s.Stacks[i], true
 		}
 	}
 	return swarm.StackRecord{}, false

@@ -39,8 +39,13 @@ type Task struct {
 func (s Snapshot) TasksOf(tasks []swarm.Task) []Task {
 	images, names := s.images(tasks), HostNames(s.Nodes)
 	records := map[swarm.StackName]*swarm.StackRecord{}
+	for _, task := range tasks {
+		records[task.Service.Stack()] = nil
+	}
 	for i := range s.Stacks {
-		records[s.Stacks[i].Name] = &s.Stacks[i]
+		if _, needed := records[s.Stacks[i].Name]; needed {
+			records[s.Stacks[i].Name] = &s.Stacks[i]
+		}
 	}
 	views := []Task{}
 	for _, task := range tasks {
