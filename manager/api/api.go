@@ -94,6 +94,7 @@ type Config struct {
 type Server struct {
 	Config
 	contents  stackCache
+	snapshots snapshotCache
 	started   time.Time
 	jobs      *idtoken.Checker
 	logins    *login.Flow

@@ -18,8 +18,15 @@ import (
 func (s *Server) snapshot(ctx context.Context, stacks ...swarm.StackName) lookup {
 	view := s.View()
 	load := func(digest swarm.Digest) (*swarm.Stack, error) { return s.contents.load(ctx, digest) }
-	snap := status.Read(replicatedState{view, records(view), s.Backups}, later(view.Now(), time.Now()), load, stacks...)
+	return s.complete(ctx, view, status.Read(s.replicated(view), later(view.Now(), time.Now()), load, stacks...))
+}
 
+func (s *Server) replicated(view View) replicatedState {
+	return replicatedState{view, records(view), s.Backups}
+}
+
+// complete adds what status.Read leaves to the control API, and removes what the caller may not see.
+func (s *Server) complete(ctx context.Context, view View, snap Snapshot) lookup {
 	snap.Changes = records(view)
 
 	// The rest is not replicated, or depends on the clock.

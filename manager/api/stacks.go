@@ -63,7 +63,7 @@ func (s *Server) status(ctx context.Context, in *statusQuery) (*body[Status], er
 		place := standing.Place()
 		return answer(Status{Now: time.Now().UTC(), Sources: []Source{}, Problems: []Problem{}, Stacks: []Stack{}, Machine: &place})
 	}
-	snap := s.withFreeSpace(ctx, s.snapshot(ctx))
+	snap := s.withFreeSpace(ctx, s.sharedSnapshot(ctx, ""))
 	return answer(statusOf(ctx, lookup{snap.About(swarm.StackName(in.Stack))}))
 }
 
@@ -82,7 +82,7 @@ func (s *Server) listStacks(ctx context.Context, _ *none) (*body[[]Stack], error
 
 func (s *Server) getStack(ctx context.Context, in *stackParam) (*body[Stack], error) {
 	name := swarm.StackName(in.Stack)
-	snap := s.snapshot(ctx, name)
+	snap := s.sharedSnapshot(ctx, name)
 	record, ok := snap.Record(name)
 	if !ok {
 		return nil, snap.noStack(name)
@@ -136,10 +136,11 @@ func (s *Server) listServices(ctx context.Context, in *targetQuery) (*body[[]Ser
 }
 
 func (s *Server) listTasks(ctx context.Context, in *taskQuery) (*body[[]Task], error) {
-	snap, err := s.snapshotOf(ctx, in.Target)
+	sel, err := parseTarget(in.Target)
 	if err != nil {
 		return nil, err
 	}
+	snap := s.sharedSnapshot(ctx, sel.stack)
 	tasks, err := snap.tasksOf(in.Target)
 	if err != nil {
 		return nil, err
