@@ -306,7 +306,7 @@ test-e2e-slow: setup-data ## the end-to-end tests that make ci leaves out (needs
 	@$(TEST) -timeout 60m ./test/e2e -run '$(NIGHTLY_E2E)'
 
 .PHONY: test-costs
-test-costs: setup ## Raft entries, fsyncs, processes, netlink messages and allocations per operation, against their budgets (needs root; about 2 minutes)
+test-costs: setup ## Raft entries, fsyncs, processes, netlink messages, allocations and git cache bytes per operation, against their budgets (needs root; about 2 minutes)
 	@scripts/setup --costs
 	@$(TEST) -timeout 20m -v ./test/costs
 

@@ -6,9 +6,13 @@ const (
 	replace        // a stop-first rolling update of one replica, whose old container stays in the task history
 	remove         // one replica fewer, with its container and snapshot
 	idle           // one minute with two containers and a polled repository
+	plan           // `plan --against` of a new branch that changes one line
+	probe          // one of a container's frequent health checks, whose parent process stays in the container
 )
 
-var operationNames = [...]string{"one container start", "one replaced replica", "one removed replica", "an idle minute"}
+var operationNames = [...]string{
+	"one container start", "one replaced replica", "one removed replica", "an idle minute", "one branch plan", "one health check probe",
+}
 
 // budgets has the most that each operation may cost on a single manager. A lower count passes: when a
 // change saves something, lower the budget to the count that `make test-costs` prints.
@@ -17,19 +21,21 @@ var operationNames = [...]string{"one container start", "one replaced replica", 
 // the assignment. The agent batches those for 200 ms, so their budget is the count without any batching.
 //
 // Netlink messages and allocations have no such bound, so they have about 50% to spare on a slow machine.
+// So do the bytes of a plan, which depend on how git compresses its commit.
 var budgets = [numCounters][len(operationNames)]float64{
-	//                start, replace, remove, idle
-	raftDecisions:    {1, 5, 3, 0},
-	raftStatuses:     {1, 4, 2, 0},
-	raftOther:        {3, 2, 3, 1},
-	assignmentSaves:  {2, 6, 4, 0},
-	fsyncsRaft:       {0, 0, 0, 0},
-	fsyncsAssignment: {0, 0, 0, 0},
-	fsyncsContainerd: {9, 9, 20, 0},
-	fsyncsOther:      {0, 0, 1, 0},
-	processes:        {3, 5, 2, 0},
-	netlinkMessages:  {170, 280, 130, 290},
-	allocations:      {70_000, 135_000, 75_000, 150_000},
+	//                start, replace, remove, idle, plan, probe
+	raftDecisions:    {1, 5, 3, 0, 0, 0},
+	raftStatuses:     {1, 4, 2, 0, 0, 0},
+	raftOther:        {3, 2, 3, 1, 0, 0},
+	assignmentSaves:  {2, 6, 4, 0, 0, 0},
+	fsyncsRaft:       {0, 0, 0, 0, 0, 0},
+	fsyncsAssignment: {0, 0, 0, 0, 0, 0},
+	fsyncsContainerd: {9, 9, 20, 0, 0, 0},
+	fsyncsOther:      {0, 0, 1, 0, 12, 0},
+	processes:        {3, 5, 2, 0, 1, 1},
+	netlinkMessages:  {170, 280, 130, 290, 20, 2},
+	allocations:      {70_000, 135_000, 75_000, 150_000, 20_000, 1_500},
+	gitCacheBytes:    {0, 0, 0, 0, 3_000, 0},
 }
 
 // A counter is a row of budgets.
@@ -47,6 +53,7 @@ const (
 	processes
 	netlinkMessages
 	allocations
+	gitCacheBytes
 	numCounters
 )
 
@@ -63,6 +70,7 @@ func (c counter) String() string {
 		processes:        "processes started",
 		netlinkMessages:  "netlink messages sent",
 		allocations:      "heap allocations in the daemon",
+		gitCacheBytes:    "bytes added to the git cache",
 	}[c]
 }
 

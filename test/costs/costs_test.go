@@ -19,6 +19,9 @@ import (
 const (
 	repetitions    = 7
 	maxIdleMinutes = 3
+	planSamples    = 3
+	probeSamples   = 4
+	probesInSample = 10
 	quietPeriod    = 500 * time.Millisecond // longer than the agent and containerd batch their writes
 	layerGCDelay   = 2 * time.Second        // as in nodeagent/runtime
 )
@@ -31,7 +34,7 @@ func TestMain(m *testing.M) {
 func TestOperationsStayWithinTheirBudgets(t *testing.T) {
 	n := startNode(t)
 	setup := n.measure(func(s *sample) { n.settle(s, 3*time.Second) })
-	for _, c := range []counter{raftDecisions, raftStatuses, fsyncsContainerd, processes, netlinkMessages, allocations} {
+	for _, c := range []counter{raftDecisions, raftStatuses, fsyncsContainerd, processes, netlinkMessages, allocations, gitCacheBytes} {
 		if setup.counts[c] == 0 {
 			t.Fatalf("The first deployment shows no %s, so this test no longer sees them. Update it.", c)
 		}
@@ -40,30 +43,57 @@ func TestOperationsStayWithinTheirBudgets(t *testing.T) {
 	background := n.measureIdle()
 	judge(t, idle, background, lowest)
 
-	repeat := func(operation int, done func(store.Command) bool, command func(i int) []string) {
+	repeat := func(operation, times int, done func(store.Command) bool, command func(i int) []string) {
 		var samples []*sample
-		for i := range repetitions {
+		for i := range times {
 			s := n.measure(func(s *sample) {
 				n.run(command(i)...)
-				n.await(s, done)
+				if done != nil {
+					n.await(s, done)
+				}
 				if operation == remove { // otherwise several removals would share one collection
 					must(t, sleep.For(t.Context(), layerGCDelay))
 				}
 				n.settle(s, quietPeriod)
 			})
-			for c := range numCounters {
-				if c.continuous() {
-					s.counts[c] = math.Round(s.counts[c] - lowest(background, c).counts[c]*s.elapsed.Minutes())
-				}
-			}
+			s.subtract(background)
 			samples = append(samples, s)
 		}
 		judge(t, operation, samples, typical)
 	}
 	scale := func(replicas int) []string { return []string{"scale", fmt.Sprint("shop/scaled=", replicas)} }
-	repeat(start, reportsHealthy, func(i int) []string { return scale(2 + i) })
-	repeat(replace, endsRollout, func(int) []string { return []string{"restart", "shop/replaced"} })
-	repeat(remove, forgetsTask, func(i int) []string { return scale(repetitions - i) })
+	repeat(start, repetitions, reportsHealthy, func(i int) []string { return scale(2 + i) })
+	repeat(replace, repetitions, endsRollout, func(int) []string { return []string{"restart", "shop/replaced"} })
+	repeat(remove, repetitions, forgetsTask, func(i int) []string { return scale(repetitions - i) })
+	repeat(plan, planSamples, nil, func(i int) []string { return []string{"plan", "--against", "main", n.pushBranch(i)} })
+
+	judge(t, probe, n.measureProbes(background), lowest) // last, because the node never settles again
+}
+
+// subtract removes what the daemon's timers would have added in the same time without the operation.
+func (s *sample) subtract(background []*sample) {
+	for c := range numCounters {
+		if c.continuous() {
+			s.counts[c] = math.Round(s.counts[c] - lowest(background, c).counts[c]*s.elapsed.Minutes())
+		}
+	}
+}
+
+// measureProbes deploys a container with a health check, and returns counts per probe. They are rounded up, so
+// that a single extra event in a sample shows. Timers and late work of the deployment do not recur in every sample.
+func (n *node) measureProbes(background []*sample) (samples []*sample) {
+	n.measure(func(*sample) { n.deployChecked() })
+	for range probeSamples {
+		s := n.measure(func(s *sample) {
+			n.awaitSample(s, "the health check has run often enough", func() bool { return s.probes() >= probesInSample })
+		})
+		s.subtract(background)
+		for c := range numCounters {
+			s.counts[c] = math.Ceil(max(0, s.counts[c]) / float64(s.probes()))
+		}
+		samples = append(samples, s)
+	}
+	return samples
 }
 
 func reportsHealthy(c store.Command) bool {

@@ -2,8 +2,10 @@ package costs
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"io"
+	"io/fs"
 	"net"
 	"net/http"
 	"os"
@@ -34,6 +36,17 @@ const (
     image: %[1]s/app:v1
     deploy: {update_config: {monitor: 100ms}}
 `
+
+	// The timeout is long, because a probe that exceeds it ends its parent.
+	checkedFile = `services:
+  web:
+    image: %s/app:v1
+    healthcheck: {test: [CMD, %s, health], interval: 50ms, timeout: 2m, start_period: 2m, start_interval: 50ms}
+    deploy: {update_config: {monitor: 100ms}}
+`
+	probeProgram = "/app"
+
+	assetSize = 100_000 // of a file that no stack uses; a plan that stored it again would exceed its budget
 )
 
 // A sample is what one operation cost.
@@ -68,14 +81,27 @@ func (s *sample) addEntry(command store.Command) {
 // events is the number of Raft entries, fsyncs and processes.
 func (s *sample) events() int { return len(slices.Concat(s.details[:]...)) }
 
+// probes is the number of health checks that have begun.
+func (s *sample) probes() (count int) {
+	for _, program := range s.details[processes] {
+		if program == probeProgram {
+			count++
+		}
+	}
+	return count
+}
+
 // node is a single manager in namespaces of its own, where other tests cause no netlink notifications.
 type node struct {
 	t         *testing.T
 	host      *lab.Host
+	repo      *lab.Repo
+	registry  string
 	trace     *trace
 	log       *raftLog
 	saves     *saveWatcher
 	allocated float64 // at the end of the last sample
+	cached    float64 // bytes in the git cache, likewise
 }
 
 // startNode returns a traced node that runs composeFile as the stack shop.
@@ -97,11 +123,13 @@ func startNode(t *testing.T) *node {
 	must(t, cluster.PushApp("v1"))
 	repo, url, err := cluster.NewRepo("stacks")
 	must(t, err)
-	must(t, repo.Write(map[string]string{"shop/compose.yaml": fmt.Sprintf(composeFile, cluster.Registry)}))
+	asset := make([]byte, assetSize)
+	_, _ = rand.Read(asset) // never fails
+	must(t, repo.Write(map[string]string{"shop/compose.yaml": fmt.Sprintf(composeFile, cluster.Registry), "asset": string(asset)}))
 	_, err = repo.Push("add shop")
 	must(t, err)
 
-	n := &node{t: t, host: cluster.Hosts[0]}
+	n := &node{t: t, host: cluster.Hosts[0], repo: repo, registry: cluster.Registry}
 	n.trace, err = newTrace(l.Dir, l.Bin)
 	must(t, err)
 	t.Cleanup(func() { n.trace.file.Close() })
@@ -126,6 +154,23 @@ func (n *node) run(args ...string) {
 	must(n.t, err)
 }
 
+// pushBranch pushes a branch that changes one line of shop, and returns its name.
+func (n *node) pushBranch(i int) string {
+	branch := fmt.Sprint("change-", i)
+	changed := fmt.Sprintf(composeFile, n.registry) + fmt.Sprintf("    environment: {EDITION: '%d'}\n", i)
+	_, err := n.repo.Propose(branch, "change a line", map[string]string{"shop/compose.yaml": changed})
+	must(n.t, err)
+	return branch
+}
+
+// deployChecked runs checkedFile as the stack checked.
+func (n *node) deployChecked() {
+	must(n.t, n.repo.Write(map[string]string{"checked/compose.yaml": fmt.Sprintf(checkedFile, n.registry, probeProgram)}))
+	commit, err := n.repo.Push("add checked")
+	must(n.t, err)
+	n.run("status", "--wait", "--revision", commit)
+}
+
 // measure returns everything that has happened since the last sample, once work has returned.
 // Samples have no gaps: what an operation leaves for later counts towards the next of its kind.
 func (n *node) measure(work func(*sample)) *sample {
@@ -138,6 +183,8 @@ func (n *node) measure(work func(*sample)) *sample {
 	n.collect(s)
 	s.counts[netlinkMessages] = sent // the scrape reads the counters of interfaces
 	s.counts[allocations], n.allocated = allocated-n.allocated, allocated
+	cached := n.gitCacheSize()
+	s.counts[gitCacheBytes], n.cached = max(0, cached-n.cached), cached
 	s.counts[fsyncsRaft] = max(0, s.counts[fsyncsRaft]-float64(len(s.commands)))
 	s.counts[fsyncsAssignment] = max(0, s.counts[fsyncsAssignment]-s.counts[assignmentSaves])
 	return s
@@ -155,9 +202,14 @@ func (n *node) collect(into *sample) {
 
 // await waits for a Raft entry. Polling the API instead would add allocations by the second.
 func (n *node) await(s *sample, done func(store.Command) bool) {
-	err := lab.Poll(n.t.Context(), 2*time.Minute, "the operation's last Raft entry is written", func() bool {
+	n.awaitSample(s, "the operation's last Raft entry is written", func() bool { return slices.ContainsFunc(s.commands, done) })
+}
+
+// awaitSample collects events until a condition on them holds.
+func (n *node) awaitSample(s *sample, what string, holds func() bool) {
+	err := lab.Poll(n.t.Context(), 2*time.Minute, what, func() bool {
 		n.collect(s)
-		return slices.ContainsFunc(s.commands, done)
+		return holds()
 	})
 	if err != nil {
 		n.t.Fatalf("%v\nso far: %v\n%s", err, s.details, n.host.Log(4096))
@@ -174,6 +226,17 @@ func (n *node) settle(s *sample, period time.Duration) {
 			return
 		}
 	}
+}
+
+func (n *node) gitCacheSize() (bytes float64) {
+	dir := filepath.Join(filepath.Dir(n.host.State()), "git")
+	_ = filepath.Walk(dir, func(_ string, info fs.FileInfo, err error) error { // a file that is gone takes no space
+		if err == nil && info.Mode().IsRegular() {
+			bytes += float64(info.Size())
+		}
+		return nil
+	})
+	return bytes
 }
 
 var mallocsMetric = regexp.MustCompile(`(?m)^go_memstats_mallocs_total (\S+)`)
