@@ -37,12 +37,17 @@ type remote struct {
 	accepted plumbing.Hash // by the source; it may be older than the newest commit in that folder
 	maxPack  int64
 	dial     func(ctx context.Context) (session, error)
-	idle     func() // lets go of connections
+	idle     func()      // lets go of connections
+	shared   *sharedRefs // optional
 
 	lastTag plumbing.Hash // of the commit that was last returned: a tag can be signed without moving
 	refused plumbing.Hash // the commit that was last found unfit, and why
 	because error
 }
+
+// sharedRefs lets the fetches of one operation use one listing of the server's refs, which is often larger
+// than their packs. It must not outlive the operation: a later one would miss the pushes in between.
+type sharedRefs struct{ adv *packp.AdvRefs }
 
 func newRemote(s *Syncer, source swarm.Source, where location, credential swarm.Credential) *remote {
 	if where.scheme == schemeHTTP && (credential.Password != "" || credential.GitHubAppID != "") && !loopback(where.url.Hostname()) {
@@ -133,6 +138,13 @@ func (r *remote) sync(ctx context.Context, known swarm.Revision, again bool) (co
 	}
 	defer cloned()
 
+	if a, ok := r.listedAndStored(); ok {
+		r.store.offer(asPromisor)
+		if commit, err := r.add(ctx, a); err == nil { // otherwise a fetch repairs the store, or reports the error
+			commit.Tag = r.store.objects.tag(a.tag, a.commit)
+			return commit, nil
+		}
+	}
 	with, err := r.dial(ctx)
 	if err != nil {
 		return nil, err
@@ -146,21 +158,34 @@ func (r *remote) sync(ctx context.Context, known swarm.Revision, again bool) (co
 	if err != nil {
 		return nil, answered{err}
 	}
+	if r.shared != nil {
+		r.shared.adv = adv
+	}
 	r.store.offer(asPromisor)
 	return r.advance(ctx, with, adv, branch, tip, known, again)
 }
 
+// listedAndStored finds the branch among the shared refs, and reports whether its commit needs no fetch.
+// A fetch begins with a listing of its own, because servers may refuse a commit that is no longer a tip.
+func (r *remote) listedAndStored() (arrival, bool) {
+	if r.shared == nil || r.shared.adv == nil {
+		return arrival{}, false
+	}
+	branch, tip, err := pickBranch(r.shared.adv, nil, r.branch)
+	a := arrival{branch: branch, commit: tip, tag: advertisedTag(r.shared.adv, r.branch), partial: r.path != ""}
+	return a, err == nil && r.canReuse(a)
+}
+
 // advance gives the commit that the branch names, unless it is known.
 func (r *remote) advance(ctx context.Context, with session, adv *packp.AdvRefs, branch string, tip plumbing.Hash, known swarm.Revision, again bool) (commit *Commit, err error) {
-	m, tag := r.store.state.Load(), advertisedTag(adv, r.branch)
-	held := m.holds(r.holder, tip)
-	if held && swarm.NewRevision(branch, tip.String()) == known && tag == r.lastTag {
+	tag := advertisedTag(adv, r.branch)
+	if r.store.state.Load().holds(r.holder, tip) && swarm.NewRevision(branch, tip.String()) == known && tag == r.lastTag {
 		return nil, nil
 	}
-	// Another holder's commit is used only if a ref names it. Otherwise the server decides whether to send it.
-	stored := (held || branch != byItself) && m.has(tip, r.path != "") && (tag.IsZero() || r.store.objects.tag(tag, tip) != nil)
+	a := arrival{branch: branch, commit: tip, tag: tag, partial: r.path != ""}
+	stored := r.canReuse(a)
 	if stored {
-		commit, err = r.add(ctx, arrival{branch: branch, commit: tip, tag: tag, partial: r.path != ""})
+		commit, err = r.add(ctx, a)
 	}
 	if !stored || err != nil {
 		if tip == r.refused && !again {
@@ -178,6 +203,16 @@ func (r *remote) advance(ctx context.Context, with session, adv *packp.AdvRefs, 
 	}
 	commit.Tag, r.lastTag = r.store.objects.tag(tag, tip), tag
 	return commit, nil
+}
+
+// canReuse reports whether the store can provide an arrival without a fetch.
+func (r *remote) canReuse(a arrival) bool {
+	m := r.store.state.Load()
+	// Another holder's commit is used only if a ref names it. Otherwise the server decides whether to send it.
+	allowed := a.branch != byItself || m.holds(r.holder, a.commit)
+	hasCommit := m.has(a.commit, a.partial)
+	hasTag := a.tag.IsZero() || r.store.objects.tag(a.tag, a.commit) != nil
+	return allowed && hasCommit && hasTag
 }
 
 // fetch gets what is missing of a commit or, if that does not give a whole commit, all of it.
