@@ -24,7 +24,8 @@ import (
 type giteaWorld struct {
 	*world
 	forge       *gitea.Server
-	http, https string // addresses of the reverse proxy
+	http, https string   // addresses of the reverse proxy
+	flags       []string // of the daemon
 }
 
 func shopAt(version, more string) map[string]string {
@@ -35,7 +36,8 @@ func shopAt(version, more string) map[string]string {
 func onGitea(t *testing.T, pullRequests string) *giteaWorld {
 	g, api := &giteaWorld{world: begin(t, map[string]string{"README": "stacks"}), http: freeAddress(t), https: freeAddress(t)}, freeAddress(t)
 	g.Daemon().Stop()
-	_, err := g.StartDaemon(t.Context(), "--api-listen", api, "--http-listen", g.http, "--https-listen", g.https)
+	g.flags = []string{"--api-listen", api, "--http-listen", g.http, "--https-listen", g.https}
+	_, err := g.StartDaemon(t.Context(), g.flags...)
 	must(t, err)
 	g.forge, err = gitea.Start(t.Context(), t.TempDir(), "stacks")
 	must(t, err)
