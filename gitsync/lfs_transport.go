@@ -17,8 +17,8 @@ import (
 type guardedTransport struct {
 	host      string // of the source; empty guards every host
 	forbidden func(netip.Addr) bool
-	own       http.RoundTripper
-	others    http.RoundTripper
+	own       *retryafter.Transport
+	others    *http.Transport
 }
 
 func newGuardedTransport(host string, forbidden func(netip.Addr) bool) *guardedTransport {
@@ -42,6 +42,12 @@ func (t *guardedTransport) RoundTrip(request *http.Request) (*http.Response, err
 		return t.own.RoundTrip(request)
 	}
 	return t.others.RoundTrip(request)
+}
+
+// CloseIdleConnections is called by the http.Client method of that name.
+func (t *guardedTransport) CloseIdleConnections() {
+	t.own.CloseIdleConnections()
+	t.others.CloseIdleConnections()
 }
 
 // forbiddenAddress is the error for an address such as that of a cloud's metadata service.

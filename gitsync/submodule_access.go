@@ -152,6 +152,7 @@ func (a submoduleAccess) fetch(where location, id plumbing.Hash, reviewed bool) 
 	for _, route := range a.routes(where, w.credential, reviewed) {
 		r := &remote{where: route.where, store: s.storeIn(folder), holder: pinnedHolder, former: filepath.Join(s.dir, folder), maxPack: maxPack}
 		r.dialWith(&http.Client{Transport: route.transport, CheckRedirect: checkRedirect}, route.credential)
+		defer r.close() // no other submodule uses this transport
 		server := newLargeServer(route.where, largeFolder(s.dir, folder), s.keyring, route.transport)
 		server.use(route.credential)
 		remotes, large = append(remotes, r), append(large, server)
