@@ -9,8 +9,14 @@ import (
 	"github.com/go-git/go-git/v5/plumbing"
 )
 
-// maxFiles is how many files a tree, or the difference of two, may have.
-const maxFiles = 1_000_000
+const (
+	// maxFiles is how many files a directory that is read, or the difference of two trees, may have.
+	maxFiles = 1_000_000
+
+	// maxFetchedFiles is how many entries the new trees of a fetched commit may have. It exceeds maxFiles, so
+	// that one large directory refuses only the stack that mounts it.
+	maxFetchedFiles = 5 * maxFiles
+)
 
 // Changed returns the files, links and submodules that differ from old, sorted:
 // new ones, changed ones and those that are gone. Its cost grows with the
@@ -42,15 +48,14 @@ type walker struct {
 	other *Tree // nil: nothing
 	visit func(path string, entry Entry) error
 	once  map[plumbing.Hash]bool // folders that need no second visit; nil: all do
+	limit int                    // of seen; 0: none
 	seen  int
-
-	unbounded bool // the tree has passed the limit of files as a difference from another
 }
 
 // walk visits each entry of t that other does not have in the same way at the
 // same path. Folders that are equal are not entered.
 func walk(ctx context.Context, t, other *Tree, visit func(path string, entry Entry) error) error {
-	w := walker{ctx: ctx, tree: t, other: other, visit: visit}
+	w := walker{ctx: ctx, tree: t, other: other, visit: visit, limit: maxFiles}
 	return w.run()
 }
 
@@ -87,7 +92,7 @@ func (w *walker) folder(at string, id, beside plumbing.Hash) error {
 	}
 
 	for _, entry := range entries {
-		if w.seen++; w.seen > maxFiles && !w.unbounded {
+		if w.seen++; w.limit > 0 && w.seen > w.limit {
 			return w.tree.tooManyFiles()
 		}
 		if err := w.ctx.Err(); err != nil {

@@ -2,6 +2,7 @@ package gitsync
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os/exec"
 	"testing"
@@ -65,5 +66,28 @@ func BenchmarkReadAllFiles(b *testing.B) {
 				}
 			}
 		})
+	}
+}
+
+func TestOnlyTheReaderOfADirectoryWithTooManyFilesFails(t *testing.T) {
+	if testing.Short() {
+		t.Skip("walks a million files several times")
+	}
+	r := newRepository(t)
+	r.push("one", map[string]string{"a": "1"})
+	r.run(r.bare, "sh", "-ec", `file="100644 blob $(git rev-parse main:a)"
+		site=$(seq 1001000 | awk -v file="$file" '{ print file "\t" $1 } $1 % 1000 == 0 { print "" }' | git mktree --batch --missing |
+			awk '{ print "040000 tree " $1 "\t" NR }' | git mktree)
+		deploy=$(printf '%s\ta\n040000 tree %s\tsite\n' "$file" $site | git mktree)
+		git update-ref refs/heads/main $(git commit-tree -m large $(printf '040000 tree %s\tdeploy\n' $deploy | git mktree))`)
+	r.run(r.bare, "git", "config", "uploadpack.allowFilter", "true")
+	r.run(r.bare, "git", "config", "uploadpack.allowAnySHA1InWant", "true")
+	source := newGitServer(t, r).source()
+	for _, source.Path = range []string{"", "deploy"} {
+		tree := fetch(t, New(Config{Dir: t.TempDir()}), source).Tree
+		expectFile(t, tree, "deploy/a", "1")
+		if err := tree.Walk(t.Context(), "deploy/site", func(string, Entry) error { return nil }); !errors.Is(err, ErrTooManyFiles) {
+			t.Errorf("path %q: got %v, want too many files", source.Path, err)
+		}
 	}
 }

@@ -94,7 +94,9 @@ func (r *remote) fetchPath(ctx context.Context, tree *Tree) error {
 		dir = entries[at].hash
 	}
 	below, err := tree.filesBelow(ctx, dir)
-	if err != nil {
+	if errors.Is(err, ErrTooManyFiles) { // each stack fetches what it reads
+		below = nil
+	} else if err != nil {
 		return err
 	}
 	return r.fetchFiles(ctx, append(ids, below...))
@@ -206,7 +208,7 @@ func (t *Tree) provideBelow(ctx context.Context, dir plumbing.Hash) error {
 func (t *Tree) filesBelow(ctx context.Context, dir plumbing.Hash) (ids []plumbing.Hash, err error) {
 	below := *t
 	below.root = dir
-	w := walker{ctx: ctx, tree: &below, once: map[plumbing.Hash]bool{}, visit: func(_ string, entry Entry) error {
+	w := walker{ctx: ctx, tree: &below, once: map[plumbing.Hash]bool{}, limit: maxFiles, visit: func(_ string, entry Entry) error {
 		if entry.isBlob() {
 			ids = append(ids, entry.hash)
 		}

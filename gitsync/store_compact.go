@@ -113,7 +113,7 @@ func (s *store) needed(ctx context.Context, m *manifest) (repack.Set, error) {
 			for _, tag := range s.objects.tagChain(plumbing.NewHash(held.Tag)) {
 				all[tag] = true
 			}
-			w := walker{ctx: ctx, tree: commit.Tree, other: marked, visit: mark, once: visited, unbounded: true}
+			w := walker{ctx: ctx, tree: commit.Tree, other: marked, visit: mark, once: visited}
 			if err := w.run(); err != nil {
 				return nil, err
 			}

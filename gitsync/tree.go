@@ -305,7 +305,7 @@ func pathOf(at []node) string {
 // with old, which was checked before. old may be nil. Of a partial tree,
 // only the directories must be there.
 func (t *Tree) check(ctx context.Context, old *Tree, partial bool) error {
-	w := walker{ctx: ctx, tree: t, other: old, once: map[plumbing.Hash]bool{}}
+	w := walker{ctx: ctx, tree: t, other: old, once: map[plumbing.Hash]bool{}, limit: maxFetchedFiles}
 	w.visit = func(path string, entry Entry) error {
 		if partial || !entry.isBlob() {
 			return nil
