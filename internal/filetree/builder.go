@@ -23,6 +23,9 @@ const (
 	largeFile = 128 << 10 // bytes from which a file has a pack of its own
 )
 
+// maxSizes is how many sizes a builder remembers, so that it does not measure each copy of a file.
+const maxSizes = 10_000
+
 // ErrTooLarge means that a tree exceeds Builder.Limit.
 var ErrTooLarge = errors.New("directory is too large")
 
@@ -48,6 +51,7 @@ type Builder struct {
 
 	stored map[swarm.Digest]bool
 	groups map[string][]Pack // of earlier trees
+	sizes  map[string]int64  // results of Measure, by Source.ID
 
 	group   []Source
 	entries []Entry // of the next pack
@@ -121,12 +125,18 @@ func (b *Builder) endGroup() error {
 }
 
 func (b *Builder) measure(group []Source) (err error) {
+	if b.sizes == nil || len(b.sizes) > maxSizes {
+		b.sizes = map[string]int64{}
+	}
 	for _, entry := range group {
-		size := int64(len(entry.Target))
-		if entry.Mode.IsRegular() {
+		size, known := b.sizes[entry.ID]
+		if !entry.Mode.IsRegular() {
+			size = int64(len(entry.Target))
+		} else if !known {
 			if size, err = b.Measure(entry.Path); err != nil {
 				return err
 			}
+			b.sizes[entry.ID] = size
 		}
 		b.Size += size
 	}

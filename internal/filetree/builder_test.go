@@ -129,3 +129,16 @@ func TestLimitCountsReusedFiles(t *testing.T) {
 		}
 	}
 }
+
+func TestCopiesOfAFileAreMeasuredOnce(t *testing.T) {
+	calls := 0
+	b := Builder{Limit: 1 << 20, Measure: func(string) (int64, error) { calls++; return 10, nil }}
+	for i := range 1000 {
+		if err := b.Add(Source{Path: fmt.Sprint(i), ID: fmt.Sprint(i % 2)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := b.Finish(); err != nil || b.Size != 10_000 || calls != 2 {
+		t.Errorf("measured %d bytes in %d calls: %v", b.Size, calls, err)
+	}
+}
