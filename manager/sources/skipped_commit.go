@@ -1,6 +1,7 @@
 package sources
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -106,7 +107,11 @@ func (c comparison) changedStacks(tree, other *gitsync.Tree) (names []swarm.Stac
 	if err != nil {
 		return nil, err
 	}
-	ours, theirs := c.discover(tree), c.discover(other)
+	ours, ourErr := c.discover(tree)
+	theirs, theirErr := c.discover(other)
+	if err := cmp.Or(ourErr, theirErr); err != nil {
+		return nil, err
+	}
 	all := maps.Clone(theirs)
 	maps.Copy(all, ours)
 	for _, name := range slices.Sorted(maps.Keys(all)) {
@@ -121,13 +126,16 @@ func (c comparison) changedStacks(tree, other *gitsync.Tree) (names []swarm.Stac
 	return names, nil
 }
 
-func (c comparison) discover(tree *gitsync.Tree) map[swarm.StackName]gitsync.Found {
+func (c comparison) discover(tree *gitsync.Tree) (map[swarm.StackName]gitsync.Found, error) {
 	stacks := make(map[swarm.StackName]gitsync.Found)
 	if tree != nil {
-		discovered, _ := gitsync.Discover(tree, c.search) // a commit that would be refused has no stacks
+		discovered, err := gitsync.Discover(tree, c.search) // a commit that would be refused has no stacks
+		if errors.Is(err, gitsync.ErrNotFetched) {
+			return nil, err
+		}
 		for _, found := range discovered.Stacks {
 			stacks[found.Name] = found
 		}
 	}
-	return stacks
+	return stacks, nil
 }
