@@ -1,6 +1,7 @@
 package pullrequests
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -24,7 +25,7 @@ var pathLike = lazyregexp.New(`[\pL\pN_.][\pL\pM\pN_./@+-]*`)
 // addOverrides appends the override files to a member's Compose files, and returns the tree to read them from.
 // The tracked branch's version of each is merged last. The pull request's comes before it if the pull request
 // has written it, so that it can add settings for what it introduces.
-func (a *applier) addOverrides(rendering *Rendering, m *member) *overlay {
+func (a *applier) addOverrides(rendering *Rendering, m *member) (*overlay, error) {
 	files := &overlay{accepted: a.accepted.Tree, tracked: map[string]string{}, placeholders: map[string]string{}, open: a.open}
 	tracked, isTracked := a.trackedStack(m.found)
 	found, overrides := &rendering.Found, &compose.PreviewOverrides{Services: map[string]string{}}
@@ -33,13 +34,19 @@ func (a *applier) addOverrides(rendering *Rendering, m *member) *overlay {
 		if !isTracked {
 			theirs = own
 		}
-		hasOwn, hasTheirs := isFile(a.commit.Tree, own), isFile(a.accepted.Tree, theirs)
+		hasOwn, ownErr := isFile(a.commit.Tree, own)
+		hasTheirs, theirErr := isFile(a.accepted.Tree, theirs)
+		if err := cmp.Or(ownErr, theirErr); err != nil {
+			return nil, err
+		}
 		written := hasOwn && (a.changed == nil || slices.Contains(a.changed, own))
 		if hasTheirs {
 			ownText, _ := a.commit.Tree.ReadFile(own, maxOverrideSize)
 			text, _ := a.accepted.Tree.ReadFile(theirs, maxOverrideSize) // loading reports the error
 			written = written && string(ownText) != string(text)
-			files.addNamedFiles(a.commit.Tree, found.Dir, path.Dir(theirs), text)
+			if err := files.addNamedFiles(a.commit.Tree, found.Dir, path.Dir(theirs), text); err != nil {
+				return nil, err
+			}
 		} else if !written {
 			continue
 		}
@@ -60,12 +67,16 @@ func (a *applier) addOverrides(rendering *Rendering, m *member) *overlay {
 		}
 	}
 	rendering.Overrides = overrides
-	return files
+	return files, nil
 }
 
-func isFile(tree *gitsync.Tree, name string) bool {
+// isFile fails only if the file could not be fetched, which says nothing about whether it exists.
+func isFile(tree *gitsync.Tree, name string) (bool, error) {
 	entry, err := tree.Stat(name)
-	return err == nil && entry.Mode.IsRegular()
+	if errors.Is(err, gitsync.ErrNotFetched) {
+		return false, err
+	}
+	return err == nil && entry.Mode.IsRegular(), nil
 }
 
 // open decrypts a file with the preview keys.
@@ -92,13 +103,19 @@ type overlay struct {
 
 // addNamedFiles adds the files that an override file names and the pull request lacks, such as an env_file
 // that is newer than the pull request.
-func (o *overlay) addNamedFiles(own *gitsync.Tree, dir, trackedDir string, override []byte) {
+func (o *overlay) addNamedFiles(own *gitsync.Tree, dir, trackedDir string, override []byte) error {
 	for _, word := range pathLike.FindAllString(string(decoded(override)), -1) {
 		name, theirs := path.Join(dir, word), path.Join(trackedDir, word)
-		if _, err := own.Stat(name); errors.Is(err, fs.ErrNotExist) && isFile(o.accepted, theirs) {
+		if _, err := own.Stat(name); !errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if exists, err := isFile(o.accepted, theirs); err != nil {
+			return err
+		} else if exists {
 			o.tracked[name] = theirs
 		}
 	}
+	return nil
 }
 
 // Open decrypts a file.

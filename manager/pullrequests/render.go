@@ -15,7 +15,7 @@ import (
 )
 
 // rendering returns the request to load a member with its override files and the given variables.
-func (a *applier) rendering(m *member, addresses map[string]string) (Rendering, *overlay) {
+func (a *applier) rendering(m *member, addresses map[string]string) (Rendering, *overlay, error) {
 	found := m.found
 	found.Name, found.Variables = previewenv.StackName(a.order.Name, m.Stack), map[string]string{}
 	for _, variables := range []map[string]string{m.found.Variables, addresses, m.variables} {
@@ -23,12 +23,12 @@ func (a *applier) rendering(m *member, addresses map[string]string) (Rendering, 
 	}
 	found.Variables[nameVariable], found.Variables[commitVariable] = a.order.Name, a.commit.Revision.Commit()
 	rendering := Rendering{Source: a.source, Preview: a.order.Name, From: a.commit, Found: found, Former: a.former(m.found), Shared: a.shared}
-	files := a.addOverrides(&rendering, m)
+	files, err := a.addOverrides(&rendering, m)
 	rendering.Tree = func(tree compose.Tree) compose.Tree {
 		files.Tree = tree
 		return files
 	}
-	return rendering, files
+	return rendering, files, err
 }
 
 // inspect loads a member without converting it. The preview's addresses follow from the result, so a stack
@@ -36,7 +36,10 @@ func (a *applier) rendering(m *member, addresses map[string]string) (Rendering, 
 func (a *applier) inspect(ctx context.Context, m *member) error {
 	m.addresses = map[string]string{}
 	for range maxInspections {
-		rendering, files := a.rendering(m, m.addresses)
+		rendering, files, err := a.rendering(m, m.addresses)
+		if err != nil {
+			return err
+		}
 		rendering.Inspect = func(loaded compose.Loaded) { m.loaded = &loaded }
 		if _, err := a.Stacks.Render(ctx, rendering); err != nil {
 			return err
@@ -85,7 +88,10 @@ func (a *applier) renderMember(ctx context.Context, m *member, topology previews
 		return store.AcceptStack{}, failure.Conflict(err.Error(), "")
 	}
 	addresses := a.addresses(m)
-	rendering, _ := a.rendering(m, addressVariables(addresses))
+	rendering, _, err := a.rendering(m, addressVariables(addresses))
+	if err != nil {
+		return store.AcceptStack{}, err
+	}
 	rendering.Fresh = a.freshImages(m)
 	rendering.Stacks = map[swarm.StackName]*swarm.Stack{}
 	for i, stack := range topology.Stacks {
