@@ -23,12 +23,15 @@ type accepter struct {
 	caches     map[swarm.SourceID]*sourceCache
 	unreadable map[swarm.SourceID]string // error from reading each source's latest commit
 	regranted  bool                      // the grants changed at the start of this term, so policy is re-evaluated for all stacks
+
+	directories *directoryJobs
 }
 
 func newAccepter(renderer *renderer, watches *sources.Watches) *accepter {
 	return &accepter{
 		renderer: renderer, watches: watches, latest: make(map[swarm.SourceID]gitsync.Report),
 		caches: make(map[swarm.SourceID]*sourceCache), unreadable: make(map[swarm.SourceID]string),
+		directories: &directoryJobs{retry: watches.Retry, slow: make(map[swarm.StackName]*directoryJob)},
 	}
 }
 
@@ -36,6 +39,7 @@ func newAccepter(renderer *renderer, watches *sources.Watches) *accepter {
 // controller are source IDs.
 func (a *accepter) follow(ctx context.Context) error {
 	defer a.loader.Close()
+	defer a.directories.Wait()
 	a.prewarm = time.NewTimer(prewarmDelay)
 	calls := make(chan controller.Call)
 	return controller.Run(ctx, a.log,

@@ -56,6 +56,8 @@ type proposal struct {
 	// setAside is optional. It takes out the candidates that turn out to be unchanged.
 	setAside func(context.Context) error
 
+	directories *directoryJobs // optional; lets a stack wait for its mounted directories while the others go on
+
 	// The checks fill these in, and the problems of the candidates.
 	moved      bool          // the source's branch or path differs from what was last read
 	keptStacks []keptStack   // taken out of removed, because other stacks need them

@@ -16,6 +16,7 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/internal/filetree"
 	"github.com/gitswarm/gitswarm/internal/util/bytesize"
+	"github.com/gitswarm/gitswarm/internal/util/prose"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -27,13 +28,40 @@ type storedDirectory struct {
 	scan *compose.DirectoryScan
 }
 
+// A mountedDirectory is a directory of a commit, with the first service that mounts it.
+type mountedDirectory struct {
+	swarm.File
+	service string
+}
+
+// A directoryResult has the stored directories by File.Content, or says which one has failed.
+type directoryResult struct {
+	stored map[swarm.Digest]storedDirectory
+	failed mountedDirectory
+	err    error
+}
+
 // storeDirectories stores the directories that a candidate mounts, and adds their encrypted files to the
-// task specs. It records a failure as the candidate's problem.
-func (r *renderer) storeDirectories(ctx context.Context, c *candidate) {
-	if !r.checkDirectoryLimits(ctx, c) {
+// task specs. It records a failure as the candidate's problem. Without jobs, it waits however long that takes.
+func (r *renderer) storeDirectories(ctx context.Context, c *candidate, jobs *directoryJobs) {
+	mounts, read, done := mountedDirectories(c.stack), directoryResult{}, true
+	if jobs != nil {
+		read, done = jobs.read(ctx, r, c, mounts)
+	} else {
+		read = r.readDirectories(ctx, c, mounts)
+	}
+	if !done {
+		var names []string
+		for _, mount := range mounts {
+			names = append(names, mount.Name)
+		}
+		c.refuse(swarm.ProblemWaiting, "still reading the files that it mounts from "+prose.List(names, 3))
 		return
 	}
-	stored := map[swarm.Digest]storedDirectory{}
+	if read.err != nil {
+		c.refuseDirectory(read.failed.service, read.failed.File, read.err)
+		return
+	}
 	for i := range c.stack.Services {
 		service := &c.stack.Services[i]
 		all := slices.Clone(service.Task.Files)
@@ -41,16 +69,8 @@ func (r *renderer) storeDirectories(ctx context.Context, c *candidate) {
 			if file.Kind != swarm.FileDirectory {
 				continue
 			}
-			var decrypted []swarm.File
-			var err error
-			dir, done := stored[file.Content]
-			if !done {
-				dir, err = r.storeDirectory(ctx, c, file)
-				stored[file.Content] = dir
-			}
-			if err == nil {
-				decrypted, err = c.loaded.ApplyScan(*service, file, dir.scan)
-			}
+			dir := read.stored[file.Content]
+			decrypted, err := c.loaded.ApplyScan(*service, file, dir.scan)
 			if err != nil {
 				c.refuseDirectory(service.Name, file, err)
 				return
@@ -61,6 +81,39 @@ func (r *renderer) storeDirectories(ctx context.Context, c *candidate) {
 		slices.SortStableFunc(all, func(a, b swarm.File) int { return cmp.Compare(a.Target, b.Target) })
 		service.Task.Files = all
 	}
+}
+
+// mountedDirectories returns each directory of a loaded stack once.
+func mountedDirectories(stack *swarm.Stack) (mounts []mountedDirectory) {
+	seen := map[swarm.Digest]bool{}
+	for _, service := range stack.Services {
+		for _, file := range service.Task.Files {
+			if file.Kind == swarm.FileDirectory && !seen[file.Content] {
+				mounts, seen[file.Content] = append(mounts, mountedDirectory{file, service.Name}), true
+			}
+		}
+	}
+	return mounts
+}
+
+// readDirectories checks the limits before it reads any file. It does not change the candidate.
+func (r *renderer) readDirectories(ctx context.Context, c *candidate, mounts []mountedDirectory) directoryResult {
+	budget := int64(maxMountedBytes)
+	for _, mount := range mounts {
+		size, err := r.measureDirectory(ctx, c, mount.File, budget)
+		if err != nil {
+			return directoryResult{failed: mount, err: err}
+		}
+		budget -= size
+	}
+	stored := map[swarm.Digest]storedDirectory{}
+	for _, mount := range mounts {
+		var err error
+		if stored[mount.Content], err = r.storeDirectory(ctx, c, mount.File); err != nil {
+			return directoryResult{failed: mount, err: err}
+		}
+	}
+	return directoryResult{stored: stored}
 }
 
 // storeDirectory reads only the files that are near a change since the stack's earlier revisions. For a

@@ -1,11 +1,18 @@
 package manager
 
 import (
+	"bytes"
 	"fmt"
+	"io"
+	"net/http"
 	"strings"
+	"sync"
 	"testing"
 
+	"github.com/go-git/go-git/v5/plumbing"
+
 	"github.com/gitswarm/gitswarm/internal/filetree"
+	"github.com/gitswarm/gitswarm/internal/testutil/partialclone"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -72,6 +79,40 @@ func TestAnOversizedMountIsRefusedWithoutHoldingUpOtherStacks(t *testing.T) {
 			s.healthy("news")
 		})
 	}
+}
+
+func TestASlowMountDoesNotHoldUpOtherStacks(t *testing.T) {
+	s := siteForDirectories(t, swarm.Level)
+	compose := func(more string) string { return strings.ReplaceAll(web("1", more), "REGISTRY", s.registry) }
+	files := map[string]string{
+		"deploy/blog/compose.yaml": compose(""), "deploy/shop/compose.yaml": compose("    volumes: ['../../site:/site:ro']\n"),
+		"site/videos/slow": "slow",
+	}
+	for i := range 2001 { // the loader looks at the first 2,000
+		files[fmt.Sprint("site/", i)] = "text"
+	}
+	server := partialclone.Serve(t, files)
+	git, slow := server.Config.Handler, make(chan struct{})
+	release := sync.OnceFunc(func() { close(slow) })
+	defer release()
+	server.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		request, _ := io.ReadAll(r.Body)
+		if bytes.Contains(request, []byte(plumbing.ComputeHash(plumbing.BlobObject, []byte("slow")).String())) {
+			<-slow
+		}
+		r.Body = io.NopCloser(bytes.NewReader(request))
+		git.ServeHTTP(w, r)
+	})
+	s.propose(store.Command{PutSource: &swarm.Source{ID: "src-1", URL: server.URL + "/.git", Path: "deploy", Approved: true}})
+	runs := func(name swarm.StackName) {
+		s.until(string(name)+" runs", func(v *store.View) bool { record, _ := v.Stack(name); return record.Healthy.Content != "" })
+	}
+	runs("blog")
+	if p := s.record("shop").Problem; p == nil || p.Kind != swarm.ProblemWaiting || !strings.Contains(p.Text, "still reading the files that it mounts from site") {
+		t.Errorf("shop has the problem %+v", p)
+	}
+	release()
+	runs("shop")
 }
 
 func TestMountedDirectoryWaitsForOlderNodes(t *testing.T) {

@@ -15,26 +15,6 @@ const (
 	maxMountedBytes = 4 << 30   // in all directories of a stack
 )
 
-// checkDirectoryLimits refuses a candidate that mounts too much, before any of it is read. It reports whether
-// the candidate is within the limits.
-func (r *renderer) checkDirectoryLimits(ctx context.Context, c *candidate) bool {
-	measured, budget := map[swarm.Digest]bool{}, int64(maxMountedBytes)
-	for _, service := range c.stack.Services {
-		for _, dir := range service.Task.Files {
-			if dir.Kind != swarm.FileDirectory || measured[dir.Content] {
-				continue
-			}
-			size, err := r.measureDirectory(ctx, c, dir, budget)
-			if err != nil {
-				c.refuseDirectory(service.Name, dir, err)
-				return false
-			}
-			measured[dir.Content], budget = true, budget-size
-		}
-	}
-	return true
-}
-
 // measureDirectory returns the bytes in a mounted directory. It asks only for the sizes of files near a change.
 func (r *renderer) measureDirectory(ctx context.Context, c *candidate, dir swarm.File, limit int64) (int64, error) {
 	tree, root := c.origin.Commit.Tree, compose.NewDirectoryScan(dir).Path

@@ -117,6 +117,7 @@ func (a *accepter) accept(ctx context.Context, answer gitsync.Report) error {
 			return nil, err
 		}
 		commit.setAside = func(ctx context.Context) error { return a.keepUntouched(ctx, commit, running) }
+		commit.directories = a.directories
 		return &commit.proposal, nil
 	}
 	if _, err := a.judgeCommit(ctx, load); err != nil { // admission

@@ -158,11 +158,11 @@ func (r *renderer) checkPolicy(ctx context.Context, p *proposal, c *candidate) {
 
 // storeContent stores the blobs that tasks and future leaders read by digest: file contents, task
 // specs and the rendered stack.
-func (r *renderer) storeContent(ctx context.Context, _ *proposal, c *candidate) {
+func (r *renderer) storeContent(ctx context.Context, p *proposal, c *candidate) {
 	if c.stack == nil {
 		return
 	}
-	if r.storeDirectories(ctx, c); c.stack == nil {
+	if r.storeDirectories(ctx, c, p.directories); c.stack == nil {
 		return
 	}
 	for _, service := range reconciler.Ordered(c.stack) {
