@@ -154,9 +154,12 @@ var problemScenarios = map[status.Code]problemScenario{
 	"files-skipped": always(func(c *problemCluster) {
 		c.Sources[0].Status.PassedOver = []swarm.Finding{{Class: swarm.Warned, File: "old/compose.yaml"}}
 	}),
-	"commit-refused":      always(func(c *problemCluster) { c.push(swarm.ProblemPolicy) }),
-	"approval-needed":     always(func(c *problemCluster) { c.push(swarm.ProblemApproval) }),
-	"commit-waiting":      always(func(c *problemCluster) { c.push(swarm.ProblemWaiting) }),
+	"commit-refused":  always(func(c *problemCluster) { c.push(swarm.ProblemPolicy) }),
+	"approval-needed": always(func(c *problemCluster) { c.push(swarm.ProblemApproval) }),
+	"commit-waiting":  always(func(c *problemCluster) { c.push(swarm.ProblemWaiting) }),
+	"commit-reading": always(func(c *problemCluster) {
+		c.Controllers = []status.FailingController{{Name: "commits", Item: string(c.Sources[0].ID), Stuck: true, Error: "reading"}}
+	}),
 	"commit-held":         always(func(c *problemCluster) { c.push(swarm.ProblemHeld).Hold.Opens = c.Now.Add(time.Hour) }),
 	"commit-blocked":      always(func(c *problemCluster) { c.push(swarm.ProblemHeld).Hold = swarm.Hold{After: "db", Blocked: true} }),
 	"stack-reinterpreted": always(func(c *problemCluster) { c.stack().Reread = &swarm.Reread{Why: "why"} }),

@@ -3,6 +3,7 @@ package manager
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -99,6 +100,18 @@ func (a *accepter) reconcile(ctx context.Context, r controller.Request) (time.Ti
 	}
 	a.prewarm.Reset(prewarmDelay)
 	return a.nextRetry(source), err
+}
+
+// describeReading has status show a new commit that takes long to read. The function that it returns adds the
+// stack that is being checked.
+func describeReading(ctx context.Context, source swarm.Source, commit *gitsync.Commit) func(swarm.StackName) {
+	if commit.Revision == source.Status.Head { // the records of its stacks are up to date
+		return nil
+	}
+	controller.Describe(ctx, "reading "+commit.Revision.Short())
+	return func(stack swarm.StackName) {
+		controller.Describe(ctx, fmt.Sprintf("reading %s (stack %s)", commit.Revision.Short(), stack))
+	}
 }
 
 func (a *accepter) prepareLoader(ctx context.Context) (noKey string) {

@@ -56,7 +56,8 @@ type proposal struct {
 	// setAside is optional. It takes out the candidates that turn out to be unchanged.
 	setAside func(context.Context) error
 
-	directories *directoryJobs // optional; lets a stack wait for its mounted directories while the others go on
+	reading     func(swarm.StackName) // optional; is told which stack admission turns to
+	directories *directoryJobs        // optional; lets a stack wait for its mounted directories while the others go on
 
 	// The checks fill these in, and the problems of the candidates.
 	moved      bool          // the source's branch or path differs from what was last read
@@ -101,6 +102,9 @@ func checks() []check {
 func each(step func(*renderer, context.Context, *proposal, *candidate)) check {
 	return func(r *renderer, ctx context.Context, p *proposal) error {
 		for _, c := range p.candidates {
+			if p.reading != nil {
+				p.reading(c.found.Name)
+			}
 			if !c.stored {
 				step(r, ctx, p, c)
 			}

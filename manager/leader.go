@@ -98,7 +98,7 @@ func (a *accepter) accept(ctx context.Context, answer gitsync.Report) error {
 		return a.recordUnchanged(ctx, source, answer)
 	}
 
-	began := a.now()
+	began, reading := a.now(), describeReading(ctx, source, answer.Commit)
 	found, err := a.find(source, answer.Commit)
 	if _, ok := errors.AsType[*gitsync.ListingError](err); ok {
 		return a.recordRefusal(ctx, source, answer.Commit, err.Error())
@@ -117,7 +117,7 @@ func (a *accepter) accept(ctx context.Context, answer gitsync.Report) error {
 			return nil, err
 		}
 		commit.setAside = func(ctx context.Context) error { return a.keepUntouched(ctx, commit, running) }
-		commit.directories = a.directories
+		commit.reading, commit.directories = reading, a.directories
 		return &commit.proposal, nil
 	}
 	if _, err := a.judgeCommit(ctx, load); err != nil { // admission

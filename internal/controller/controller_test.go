@@ -308,6 +308,25 @@ func TestPassOrCallThatHangsIsStuckUntilItReturns(t *testing.T) {
 	})
 }
 
+func TestASlowPassSaysWhatItIsDoing(t *testing.T) {
+	inBench(t, func(b *bench) {
+		b.run(Poll("commits", 0, func(ctx context.Context) error {
+			Describe(ctx, "reading")
+			Step(ctx, time.Hour)
+			return sleep.For(ctx, time.Minute)
+		}))
+		if b.after(slowAfter/2, ""); b.Failing() != nil {
+			b.Errorf("at first: got %+v", b.Failing())
+		}
+		if b.after(slowAfter, ""); len(b.Failing()) != 1 || b.Failing()[0].Error != "reading" {
+			b.Errorf("while it is slow: got %+v", b.Failing())
+		}
+		if b.after(time.Minute, ""); b.Failing() != nil {
+			b.Errorf("afterwards: got %+v", b.Failing())
+		}
+	})
+}
+
 func TestLongWorkIsStuckOnlyAfterItsTimeout(t *testing.T) {
 	inBench(t, func(b *bench) {
 		var jobs Jobs

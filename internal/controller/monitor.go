@@ -21,9 +21,12 @@ const (
 // stuckAfter is how long a pass may run without progress, beyond the timeout of its current Step.
 const stuckAfter = 10 * time.Minute
 
+// slowAfter is how long a pass runs before the Monitor reports what it is doing.
+const slowAfter = 2 * time.Second
+
 // A pass is a call of Reconcile, or a Call, that has not returned.
 type pass struct {
-	key            string
+	key, doing     string
 	began, stuckAt time.Time
 }
 
@@ -66,13 +69,17 @@ func (m *Monitor) Counters() map[string]Counters {
 	return all
 }
 
-// Failing returns the controllers that are stuck or keep failing, sorted by name, each with the key that began first.
+// Failing returns the controllers that are stuck, keep failing, or are slow at what they Describe. They are sorted
+// by name, each with the key that began first.
 func (m *Monitor) Failing() (all []status.FailingController) {
 	for name, value := range m.byName.Range {
 		s := value.(*stats)
 		if p := s.pass.Load(); p != nil && !time.Now().Before(p.stuckAt) {
 			all = append(all, status.FailingController{Name: name.(string), Item: strings.TrimPrefix(p.key, All), Stuck: true, Since: p.began})
 			continue
+		}
+		if p := s.pass.Load(); p != nil && p.doing != "" && time.Since(p.began) >= slowAfter {
+			all = append(all, status.FailingController{Name: name.(string), Item: p.key, Error: p.doing, Stuck: true, Since: p.began})
 		}
 		s.failures.mu.Lock()
 		for key, f := range s.failures.failures {

@@ -24,8 +24,8 @@ var codeControllerStuck = define(Definition{
 type FailingController struct {
 	Name  string
 	Item  string // what it fails on, such as a stack; empty for the whole loop
-	Error string // of the last attempt
-	Stuck bool   // the attempt is still running, so there is no Error
+	Error string // of the last attempt; with Stuck, what an attempt that is only slow is doing
+	Stuck bool   // the attempt is still running
 	Since time.Time
 }
 
@@ -36,6 +36,9 @@ func (s Snapshot) controllerProblems() (problems []Problem) {
 		return nil
 	}
 	for _, c := range s.Controllers {
+		if c.isSlow() {
+			continue
+		}
 		cause, _, _ := strings.Cut(c.Error, "\n")
 		code, text := codeControllerFailing, "keeps failing"
 		if c.Stuck {

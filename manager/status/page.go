@@ -60,6 +60,9 @@ func (s Snapshot) StackOf(r swarm.StackRecord) Stack {
 	if r.IsIdle() && stack.Runtime == RuntimeHealthy {
 		stack.Runtime = RuntimeIdle
 	}
+	if reading, ok := s.readingProblem(r.Source); ok && stack.Sync == Synced {
+		stack.Sync, stack.Why = Stale, reading.Text
+	}
 	stack.Environment = s.EnvironmentOf(r.Of())
 	stack.Volumes = s.ProtectionOf(r)
 	stack.Builds = s.BuildsOf(r)

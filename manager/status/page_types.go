@@ -31,7 +31,7 @@ const (
 	Refused    Sync = "refused"     // the newest commit is not a stack, or policy denies it
 	Waiting    Sync = "waiting"     // for an approval, or for what is missing
 	Suspended  Sync = "suspended"
-	Stale      Sync = "stale" // the repository does not answer
+	Stale      Sync = "stale" // the repository does not answer, or its newest commit is still being read
 	Failed     Sync = "failed"
 	Paused     Sync = "paused"
 	Detached   Sync = "detached" // its source was removed

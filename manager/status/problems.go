@@ -172,6 +172,9 @@ func (s Snapshot) sourceProblems() []Problem {
 		if problem, ok := sourceProblem(source, s.Now); ok {
 			found = append(found, problem)
 		}
+		if problem, ok := s.readingProblem(source.ID); ok {
+			found = append(found, problem)
+		}
 	}
 	return found
 }

@@ -31,8 +31,9 @@ async function sync({ id }) {
 function Source({ source }) {
   const pending = sortedStacks().filter((stack) => stack.source === source.id && stack.problem?.plan);
   const plans = [...new Set(pending.map((stack) => stack.problem.plan))];
-  const state = source.problem ? "failed" : source.suspended ? "suspended" : plans.length || !source.head ? "waiting" : "synced";
   const problems = selectProblems(({ subject, kind }) => subject === source.id && kind !== "ASK"); // approvals are listed below
+  const waits = plans.length || !source.head || problems.some(({ code }) => code === "commit-reading");
+  const state = source.problem ? "failed" : source.suspended ? "suspended" : waits ? "waiting" : "synced";
   return html`<section class="card" aria-label="Source ${source.id}">
     <div class="line">
       <h2>${nameOf(source)} <${StatusBadge} word=${state} /></h2>
