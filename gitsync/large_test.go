@@ -7,6 +7,8 @@ import (
 	"os/exec"
 	"testing"
 
+	"github.com/go-git/go-git/v5/plumbing"
+
 	"github.com/gitswarm/gitswarm/gitsync/pack"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -74,12 +76,28 @@ func TestOnlyTheReaderOfADirectoryWithTooManyFilesFails(t *testing.T) {
 		t.Skip("walks a million files several times")
 	}
 	r := newRepository(t)
-	r.push("one", map[string]string{"a": "1"})
-	r.run(r.bare, "sh", "-ec", `file="100644 blob $(git rev-parse main:a)"
-		site=$(seq 1001000 | awk -v file="$file" '{ print file "\t" $1 } $1 % 1000 == 0 { print "" }' | git mktree --batch --missing |
-			awk '{ print "040000 tree " $1 "\t" NR }' | git mktree)
-		deploy=$(printf '%s\ta\n040000 tree %s\tsite\n' "$file" $site | git mktree)
-		git update-ref refs/heads/main $(git commit-tree -m large $(printf '040000 tree %s\tdeploy\n' $deploy | git mktree))`)
+	write := func(kind string, data []byte) []byte {
+		cmd := exec.Command("git", "hash-object", "-w", "--literally", "--stdin", "-t", kind)
+		cmd.Dir, cmd.Env, cmd.Stdin = r.bare, gitEnv(), bytes.NewReader(data)
+		out, err := cmd.Output()
+		if err != nil {
+			t.Fatal(err)
+		}
+		id := plumbing.NewHash(string(bytes.TrimSpace(out)))
+		return id[:]
+	}
+	file, site := write("blob", []byte("1")), []byte(nil)
+	for dir := range 50 { // no two are equal
+		var entries []byte
+		for i := range maxFiles / 50 {
+			entries = fmt.Appendf(entries, "100644 %02d%05d\x00%s", dir, i, file)
+		}
+		site = fmt.Appendf(site, "40000 %02d\x00%s", dir, write("tree", entries))
+	}
+	deploy := write("tree", fmt.Appendf(nil, "100644 a\x00%s40000 site\x00%s", file, write("tree", site)))
+	root := write("tree", fmt.Appendf(nil, "40000 deploy\x00%s", deploy))
+	r.run(r.bare, "sh", "-c", fmt.Sprintf("git update-ref refs/heads/main $(git commit-tree -m large %x)", root))
+	r.run(r.bare, "git", "config", "pack.window", "0")
 	r.run(r.bare, "git", "config", "uploadpack.allowFilter", "true")
 	r.run(r.bare, "git", "config", "uploadpack.allowAnySHA1InWant", "true")
 	source := newGitServer(t, r).source()
