@@ -107,6 +107,10 @@ func TestASlowMountDoesNotHoldUpOtherStacks(t *testing.T) {
 	runs := func(name swarm.StackName) {
 		s.until(string(name)+" runs", func(v *store.View) bool { record, _ := v.Stack(name); return record.Healthy.Content != "" })
 	}
+	s.until("the leader says which stack it reads", func(*store.View) bool {
+		reading := s.monitor.Failing()
+		return len(reading) == 1 && reading[0].Item == "src-1" && strings.HasSuffix(reading[0].Error, "(stack shop)")
+	})
 	runs("blog")
 	if p := s.record("shop").Problem; p == nil || p.Kind != swarm.ProblemWaiting || !strings.Contains(p.Text, "still reading the files that it mounts from site") {
 		t.Errorf("shop has the problem %+v", p)

@@ -28,6 +28,7 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/gitsync/compose/composetest"
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/internal/security/seal"
 	"github.com/gitswarm/gitswarm/internal/testhook"
 	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
@@ -68,6 +69,7 @@ type site struct {
 	repo     string
 	registry string
 	source   swarm.SourceID
+	monitor  controller.Monitor
 
 	agentMu  sync.Mutex        // held while the agent reads the state; guards the fields below
 	crashing swarm.Digest      // tasks with this spec fail as soon as they run
@@ -130,7 +132,7 @@ func (s *site) lead() {
 	}
 	m, err := New(s.config)
 	must(s.T, err)
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(s.monitor.Observe(context.Background()))
 	s.kill = cancel
 	ended := make(chan error, 1)
 	first := s.manager == nil
