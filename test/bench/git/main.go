@@ -1,5 +1,6 @@
 // Command benchgit shows whether cost follows what changed. It compares the bytes that a manager fetches and
-// stores with those of git itself, and the CPU time of commands among few and many stacks.
+// stores with those of git itself, and the CPU time of commands among few and many stacks. It also
+// measures what it costs to refuse a mounted directory that exceeds a limit.
 //
 // It prints tables in Markdown and judges no figure. It needs root, and disk space for five times the repository.
 package main
@@ -22,6 +23,7 @@ import (
 func main() {
 	size := flag.Int("size", 200, "megabytes in the large repository; 0 skips it")
 	stacks := flag.Int("stacks", 1000, "number of stacks to compare with ten; 0 skips that")
+	mounts := flag.String("mounts", "", "measure only the oversized mounts whose name contains this text; \"none\" skips all")
 	binary := flag.String("binary", "", "absolute path of the gitswarm binary to measure (default: build it)")
 	flag.Parse()
 	narrator.Main("benchgit", func(ctx context.Context, out io.Writer) (err error) {
@@ -36,6 +38,9 @@ func main() {
 		}
 		if *stacks > 0 && err == nil {
 			err = manyStacks(ctx, l, out, *stacks)
+		}
+		if *mounts != "none" && err == nil {
+			err = oversizedMounts(ctx, l, out, *mounts)
 		}
 		return err
 	})
