@@ -2,9 +2,12 @@ package gitsync
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os/exec"
 	"testing"
+
+	"github.com/go-git/go-git/v5/plumbing"
 
 	"github.com/gitswarm/gitswarm/gitsync/pack"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -65,5 +68,44 @@ func BenchmarkReadAllFiles(b *testing.B) {
 				}
 			}
 		})
+	}
+}
+
+func TestOnlyTheReaderOfADirectoryWithTooManyFilesFails(t *testing.T) {
+	if testing.Short() {
+		t.Skip("walks a million files several times")
+	}
+	r := newRepository(t)
+	write := func(kind string, data []byte) []byte {
+		cmd := exec.Command("git", "hash-object", "-w", "--literally", "--stdin", "-t", kind)
+		cmd.Dir, cmd.Env, cmd.Stdin = r.bare, gitEnv(), bytes.NewReader(data)
+		out, err := cmd.Output()
+		if err != nil {
+			t.Fatal(err)
+		}
+		id := plumbing.NewHash(string(bytes.TrimSpace(out)))
+		return id[:]
+	}
+	file, site := write("blob", []byte("1")), []byte(nil)
+	for dir := range 50 { // no two are equal
+		var entries []byte
+		for i := range maxFiles / 50 {
+			entries = fmt.Appendf(entries, "100644 %02d%05d\x00%s", dir, i, file)
+		}
+		site = fmt.Appendf(site, "40000 %02d\x00%s", dir, write("tree", entries))
+	}
+	deploy := write("tree", fmt.Appendf(nil, "100644 a\x00%s40000 site\x00%s", file, write("tree", site)))
+	root := write("tree", fmt.Appendf(nil, "40000 deploy\x00%s", deploy))
+	r.run(r.bare, "sh", "-c", fmt.Sprintf("git update-ref refs/heads/main $(git commit-tree -m large %x)", root))
+	r.run(r.bare, "git", "config", "pack.window", "0")
+	r.run(r.bare, "git", "config", "uploadpack.allowFilter", "true")
+	r.run(r.bare, "git", "config", "uploadpack.allowAnySHA1InWant", "true")
+	source := newGitServer(t, r).source()
+	for _, source.Path = range []string{"", "deploy"} {
+		tree := fetch(t, New(Config{Dir: t.TempDir()}), source).Tree
+		expectFile(t, tree, "deploy/a", "1")
+		if err := tree.Walk(t.Context(), "deploy/site", func(string, Entry) error { return nil }); !errors.Is(err, ErrTooManyFiles) {
+			t.Errorf("path %q: got %v, want too many files", source.Path, err)
+		}
 	}
 }

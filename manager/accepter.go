@@ -3,6 +3,7 @@ package manager
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -23,12 +24,15 @@ type accepter struct {
 	caches     map[swarm.SourceID]*sourceCache
 	unreadable map[swarm.SourceID]string // error from reading each source's latest commit
 	regranted  bool                      // the grants changed at the start of this term, so policy is re-evaluated for all stacks
+
+	directories *directoryJobs
 }
 
 func newAccepter(renderer *renderer, watches *sources.Watches) *accepter {
 	return &accepter{
 		renderer: renderer, watches: watches, latest: make(map[swarm.SourceID]gitsync.Report),
 		caches: make(map[swarm.SourceID]*sourceCache), unreadable: make(map[swarm.SourceID]string),
+		directories: &directoryJobs{retry: watches.Retry, slow: make(map[swarm.StackName]*directoryJob)},
 	}
 }
 
@@ -36,6 +40,7 @@ func newAccepter(renderer *renderer, watches *sources.Watches) *accepter {
 // controller are source IDs.
 func (a *accepter) follow(ctx context.Context) error {
 	defer a.loader.Close()
+	defer a.directories.Wait()
 	a.prewarm = time.NewTimer(prewarmDelay)
 	calls := make(chan controller.Call)
 	return controller.Run(ctx, a.log,
@@ -95,6 +100,18 @@ func (a *accepter) reconcile(ctx context.Context, r controller.Request) (time.Ti
 	}
 	a.prewarm.Reset(prewarmDelay)
 	return a.nextRetry(source), err
+}
+
+// describeReading has status show a new commit that takes long to read. The function that it returns adds the
+// stack that is being checked.
+func describeReading(ctx context.Context, source swarm.Source, commit *gitsync.Commit) func(swarm.StackName) {
+	if commit.Revision == source.Status.Head { // the records of its stacks are up to date
+		return nil
+	}
+	controller.Describe(ctx, "reading "+commit.Revision.Short())
+	return func(stack swarm.StackName) {
+		controller.Describe(ctx, fmt.Sprintf("reading %s (stack %s)", commit.Revision.Short(), stack))
+	}
 }
 
 func (a *accepter) prepareLoader(ctx context.Context) (noKey string) {
