@@ -102,7 +102,7 @@ func TestLeaderRemovesExpiredPreviewAndItsCertificate(t *testing.T) {
 		index := h.Store.View().Index()
 		advance(time.Minute - time.Second)
 		equal(t, "log index before the TTL", h.Store.View().Index(), index)
-		advance(cleanupInterval)
+		advance(time.Second + cleanupInterval)
 		equal(t, "removed stacks", h.removing(), names{"pr-1-shop"})
 		equal(t, "number of certificates while the stack exists", len(certificates()), 4)
 
@@ -171,7 +171,7 @@ func TestPreviewKeepsRunningUnlessKnownToBeIdle(t *testing.T) {
 
 func TestStoreFailuresAreReported(t *testing.T) {
 	run(t, func(t *testing.T, h *harness) {
-		h.start("pr-1", 10*time.Minute+cleanupInterval, "blog", "shop")
+		h.start("pr-1", 10*time.Minute+time.Second, "blog", "shop")
 		h.finishRollout("pr-1-blog", swarm.PhaseHealthy)
 		h.finishRollout("pr-1-shop", swarm.PhaseHealthy, "shop")
 		h.quiet["pr-1-shop"] = time.Hour

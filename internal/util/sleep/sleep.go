@@ -16,11 +16,14 @@ func For(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// Aligned returns a delay of about interval for a loop that polls. It ends on a full second of the
-// clock, or on a multiple of a shorter interval, so that the loops of a process wake up together:
+// Aligned returns a delay of at most interval for a loop that polls. It ends on a full second of the
+// clock, or else on a multiple of the interval, so that the loops of a process wake up together:
 // waking an idle process costs more than most polls. Do not use it for messages to other nodes,
 // which would then all arrive at once.
 func Aligned(interval time.Duration) time.Duration {
-	now := time.Now()
-	return now.Add(interval).Round(min(interval, time.Second)).Sub(now)
+	now, step := time.Now(), interval
+	if interval%time.Second == 0 {
+		step = time.Second
+	}
+	return now.Add(interval).Truncate(step).Sub(now)
 }

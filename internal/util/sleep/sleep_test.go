@@ -28,7 +28,11 @@ func TestAlignedLoopsWakeTogetherAndKeepTheirInterval(t *testing.T) {
 	for _, interval := range []time.Duration{250 * time.Millisecond, time.Second, 3 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			time.Sleep(730 * time.Millisecond)
-			time.Sleep(Aligned(interval))
+			delay := Aligned(interval)
+			if delay <= 0 || delay > interval {
+				t.Errorf("a loop of %s waits %s", interval, delay)
+			}
+			time.Sleep(delay)
 			first := time.Now()
 			if offset := time.Duration(first.Nanosecond()); offset%interval != 0 {
 				t.Errorf("a loop of %s woke %s after a full second", interval, offset)
