@@ -108,9 +108,9 @@ func describeReading(ctx context.Context, source swarm.Source, commit *gitsync.C
 	if commit.Revision == source.Status.Head { // the records of its stacks are up to date
 		return nil
 	}
-	controller.Describe(ctx, "reading "+commit.Revision.Short())
+	controller.Describe(ctx, "", "reading "+commit.Revision.Short())
 	return func(stack swarm.StackName) {
-		controller.Describe(ctx, fmt.Sprintf("reading %s (stack %s)", commit.Revision.Short(), stack))
+		controller.Describe(ctx, string(stack), fmt.Sprintf("reading %s (stack %s)", commit.Revision.Short(), stack))
 	}
 }
 

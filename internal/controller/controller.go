@@ -224,17 +224,17 @@ func (l *loop) end() {
 func Step(ctx context.Context, timeout time.Duration) {
 	if l, running := ctx.Value(loopKey{}).(*loop); running && !l.blocks {
 		if p := l.stats.pass.Load(); p != nil {
-			l.stats.pass.CompareAndSwap(p, &pass{key: p.key, doing: p.doing, began: p.began, stuckAt: time.Now().Add(timeout + stuckAfter)})
+			l.stats.pass.CompareAndSwap(p, &pass{key: p.key, part: p.part, doing: p.doing, began: p.began, stuckAt: time.Now().Add(timeout + stuckAfter)})
 		}
 	}
 }
 
-// Describe says what a pass is doing, such as "reading main@3f2c91a". The Monitor reports that once the pass is slow.
-// Call it like Step.
-func Describe(ctx context.Context, doing string) {
+// Describe says what a pass is doing, such as "reading main@3f2c91a", and optionally at which part of its key.
+// The Monitor reports that once the pass is slow. Call it like Step.
+func Describe(ctx context.Context, part, doing string) {
 	if l, running := ctx.Value(loopKey{}).(*loop); running && !l.blocks {
 		if p := l.stats.pass.Load(); p != nil {
-			l.stats.pass.CompareAndSwap(p, &pass{key: p.key, doing: doing, began: p.began, stuckAt: p.stuckAt})
+			l.stats.pass.CompareAndSwap(p, &pass{key: p.key, part: part, doing: doing, began: p.began, stuckAt: p.stuckAt})
 		}
 	}
 }

@@ -311,7 +311,7 @@ func TestPassOrCallThatHangsIsStuckUntilItReturns(t *testing.T) {
 func TestASlowPassSaysWhatItIsDoing(t *testing.T) {
 	inBench(t, func(b *bench) {
 		b.run(Poll("commits", 0, func(ctx context.Context) error {
-			Describe(ctx, "reading")
+			Describe(ctx, "", "reading")
 			Step(ctx, time.Hour)
 			return sleep.For(ctx, time.Minute)
 		}))

@@ -3,6 +3,7 @@ package controller
 import (
 	"cmp"
 	"context"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -26,8 +27,8 @@ const slowAfter = 2 * time.Second
 
 // A pass is a call of Reconcile, or a Call, that has not returned.
 type pass struct {
-	key, doing     string
-	began, stuckAt time.Time
+	key, part, doing string
+	began, stuckAt   time.Time
 }
 
 // A Monitor collects the results of controllers, across terms. The zero value is ready.
@@ -69,9 +70,10 @@ func (m *Monitor) Counters() map[string]Counters {
 	return all
 }
 
-// Failing returns the controllers that are stuck, keep failing, or are slow at what they Describe. They are sorted
-// by name, each with the key that began first.
+// Failing returns the controllers that are stuck or keep failing, sorted by name, each with the key that began first.
+// The passes that are slow at what they Describe follow them.
 func (m *Monitor) Failing() (all []status.FailingController) {
+	var slow []status.FailingController
 	for name, value := range m.byName.Range {
 		s := value.(*stats)
 		if p := s.pass.Load(); p != nil && !time.Now().Before(p.stuckAt) {
@@ -79,7 +81,7 @@ func (m *Monitor) Failing() (all []status.FailingController) {
 			continue
 		}
 		if p := s.pass.Load(); p != nil && p.doing != "" && time.Since(p.began) >= slowAfter {
-			all = append(all, status.FailingController{Name: name.(string), Item: p.key, Error: p.doing, Stuck: true, Since: p.began})
+			slow = append(slow, status.FailingController{Name: name.(string), Item: path.Join(p.key, p.part), Error: p.doing, Stuck: true, Since: p.began})
 		}
 		s.failures.mu.Lock()
 		for key, f := range s.failures.failures {
@@ -92,5 +94,5 @@ func (m *Monitor) Failing() (all []status.FailingController) {
 	slices.SortFunc(all, func(a, b status.FailingController) int {
 		return cmp.Or(strings.Compare(a.Name, b.Name), a.Since.Compare(b.Since), strings.Compare(a.Item, b.Item))
 	})
-	return slices.CompactFunc(all, func(a, b status.FailingController) bool { return a.Name == b.Name })
+	return append(slices.CompactFunc(all, func(a, b status.FailingController) bool { return a.Name == b.Name }), slow...)
 }

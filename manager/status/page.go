@@ -60,7 +60,7 @@ func (s Snapshot) StackOf(r swarm.StackRecord) Stack {
 	if r.IsIdle() && stack.Runtime == RuntimeHealthy {
 		stack.Runtime = RuntimeIdle
 	}
-	if reading, ok := s.readingProblem(r.Source); ok && stack.Sync == Synced {
+	if reading, at, ok := s.readingProblem(r.Source); ok && at == r.Name && stack.Sync == Synced {
 		stack.Sync, stack.Why = Stale, reading.Text
 	}
 	stack.Environment = s.EnvironmentOf(r.Of())

@@ -172,7 +172,7 @@ func (s Snapshot) sourceProblems() []Problem {
 		if problem, ok := sourceProblem(source, s.Now); ok {
 			found = append(found, problem)
 		}
-		if problem, ok := s.readingProblem(source.ID); ok {
+		if problem, _, ok := s.readingProblem(source.ID); ok {
 			found = append(found, problem)
 		}
 	}

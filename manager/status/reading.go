@@ -2,7 +2,7 @@ package status
 
 import (
 	"fmt"
-	"slices"
+	"strings"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -16,12 +16,13 @@ var codeCommitReading = define(Definition{
 // isSlow reports whether the entry describes work in progress rather than a fault.
 func (c FailingController) isSlow() bool { return c.Stuck && c.Error != "" }
 
-// readingProblem reports that a new commit of a source is taking long to read.
-func (s Snapshot) readingProblem(source swarm.SourceID) (Problem, bool) {
-	i := slices.IndexFunc(s.Controllers, func(c FailingController) bool { return c.isSlow() && c.Item == string(source) })
-	if i < 0 {
-		return Problem{}, false
+// readingProblem reports that a new commit of a source is taking long to read, and at which stack the leader is.
+func (s Snapshot) readingProblem(source swarm.SourceID) (_ Problem, at swarm.StackName, found bool) {
+	for _, c := range s.Controllers {
+		if id, stack, _ := strings.Cut(c.Item, "/"); c.isSlow() && id == string(source) {
+			text := fmt.Sprintf("%s for %s", c.Error, s.age(c.Since))
+			return Problem{Code: codeCommitReading, Subject: id, Since: c.Since, Text: text}, swarm.StackName(stack), true
+		}
 	}
-	c := s.Controllers[i]
-	return Problem{Code: codeCommitReading, Subject: c.Item, Since: c.Since, Text: fmt.Sprintf("%s for %s", c.Error, s.age(c.Since))}, true
+	return Problem{}, "", false
 }
