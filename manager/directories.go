@@ -42,11 +42,11 @@ type directoryResult struct {
 }
 
 // storeDirectories stores the directories that a candidate mounts, and adds their encrypted files to the
-// task specs. It records a failure as the candidate's problem. Without jobs, it waits however long that takes.
-func (r *renderer) storeDirectories(ctx context.Context, c *candidate, jobs *directoryJobs) {
+// task specs. It records a failure as the candidate's problem.
+func (r *renderer) storeDirectories(ctx context.Context, p *proposal, c *candidate) {
 	mounts, read, done := mountedDirectories(c.stack), directoryResult{}, true
-	if jobs != nil {
-		read, done = jobs.read(ctx, r, c, mounts)
+	if p.directories != nil {
+		read, done = p.directories.read(ctx, r, p, c, mounts)
 	} else {
 		read = r.readDirectories(ctx, c, mounts)
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/go-git/go-git/v5/plumbing"
 
@@ -81,20 +82,18 @@ func TestAnOversizedMountIsRefusedWithoutHoldingUpOtherStacks(t *testing.T) {
 	}
 }
 
-func TestASlowMountDoesNotHoldUpOtherStacks(t *testing.T) {
-	s := siteForDirectories(t, swarm.Level)
-	compose := func(more string) string { return strings.ReplaceAll(web("1", more), "REGISTRY", s.registry) }
-	files := map[string]string{
-		"deploy/blog/compose.yaml": compose(""), "deploy/shop/compose.yaml": compose("    volumes: ['../../site:/site:ro']\n"),
-		"site/videos/slow": "slow",
-	}
+// followSlowMount follows a repository whose stack shop mounts a file that the server sends only after release.
+// The further files are part of the same commit.
+func followSlowMount(s *site, files map[string]string) (server partialclone.Server, release func()) {
+	files["deploy/shop/compose.yaml"] = strings.ReplaceAll(web("1", "    volumes: ['../../site:/site:ro']\n"), "REGISTRY", s.registry)
+	files["site/videos/slow"] = "slow"
 	for i := range 2001 { // the loader looks at the first 2,000
 		files[fmt.Sprint("site/", i)] = "text"
 	}
-	server := partialclone.Serve(t, files)
+	server = partialclone.Serve(s.T, files)
 	git, slow := server.Config.Handler, make(chan struct{})
-	release := sync.OnceFunc(func() { close(slow) })
-	defer release()
+	release = sync.OnceFunc(func() { close(slow) })
+	s.Cleanup(release)
 	server.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		request, _ := io.ReadAll(r.Body)
 		if bytes.Contains(request, []byte(plumbing.ComputeHash(plumbing.BlobObject, []byte("slow")).String())) {
@@ -103,20 +102,48 @@ func TestASlowMountDoesNotHoldUpOtherStacks(t *testing.T) {
 		r.Body = io.NopCloser(bytes.NewReader(request))
 		git.ServeHTTP(w, r)
 	})
-	s.propose(store.Command{PutSource: &swarm.Source{ID: "src-1", URL: server.URL + "/.git", Path: "deploy", Approved: true}})
-	runs := func(name swarm.StackName) {
-		s.until(string(name)+" runs", func(v *store.View) bool { record, _ := v.Stack(name); return record.Healthy.Content != "" })
-	}
-	s.until("the leader says which stack it reads", func(*store.View) bool {
-		reading := s.monitor.Failing()
-		return len(reading) == 1 && reading[0].Item == "src-1" && strings.HasSuffix(reading[0].Error, "(stack shop)")
+	source := swarm.Source{ID: "src-1", URL: server.URL + "/.git", Path: "deploy", Approved: true, Poll: time.Second}
+	s.propose(store.Command{PutSource: &source})
+	return server, release
+}
+
+func (s *site) untilRuns(name swarm.StackName) {
+	s.until(string(name)+" runs", func(v *store.View) bool { record, _ := v.Stack(name); return record.Healthy.Content != "" })
+}
+
+func TestASlowMountDoesNotHoldUpLaterCommits(t *testing.T) {
+	s := siteForDirectories(t, swarm.Level)
+	server, release := followSlowMount(s, map[string]string{})
+	s.until("shop waits for its files", func(v *store.View) bool {
+		record, _ := v.Stack("shop")
+		return record.Problem != nil && strings.Contains(record.Problem.Text, "still reading the files that it mounts from site")
 	})
-	runs("blog")
-	if p := s.record("shop").Problem; p == nil || p.Kind != swarm.ProblemWaiting || !strings.Contains(p.Text, "still reading the files that it mounts from site") {
-		t.Errorf("shop has the problem %+v", p)
-	}
+	server.Commit(map[string]string{"deploy/blog/compose.yaml": strings.ReplaceAll(web("1", ""), "REGISTRY", s.registry)})
+	s.untilRuns("blog")
+
+	server.Commit(map[string]string{"site/new": "new"})
+	before := s.record("shop").Head.Revision
+	s.until("shop waits at the newest commit", func(v *store.View) bool { record, _ := v.Stack("shop"); return record.Head.Revision != before })
 	release()
-	runs("shop")
+	s.untilRuns("shop")
+}
+
+func TestASlowMountDoesNotSplitItsCommit(t *testing.T) {
+	s := siteForDirectories(t, swarm.Level)
+	_, release := followSlowMount(s, map[string]string{"deploy/blog/compose.yaml": strings.ReplaceAll(web("1", ""), "REGISTRY", s.registry)})
+	var since time.Time
+	s.until("shop has been read for longer than a commit to one stack would wait", func(v *store.View) bool {
+		if len(v.Stacks()) > 0 {
+			t.Fatal("a part of the commit was accepted")
+		}
+		if reading := s.monitor.Failing(); since.IsZero() && len(reading) == 1 && reading[0].Item == "src-1/shop" {
+			since = time.Now()
+		}
+		return !since.IsZero() && time.Since(since) > directoryPatience
+	})
+	release()
+	s.untilRuns("blog")
+	s.untilRuns("shop")
 }
 
 func TestMountedDirectoryWaitsForOlderNodes(t *testing.T) {

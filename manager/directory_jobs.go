@@ -20,11 +20,14 @@ const (
 	// maxDirectoryJobs is how many stacks may be read in the background. Each holds a file in memory.
 	maxDirectoryJobs = 2
 
-	// directoryResultKept outlasts the longest backoff of a waiting stack; see earliestRetry.
-	directoryResultKept = time.Minute
+	// directoryErrorKept outlasts the longest backoff of a waiting stack; see earliestRetry.
+	directoryErrorKept = time.Minute
+
+	// directoryResultKept is well below the age at which unreferenced blobs are removed.
+	directoryResultKept = 20 * time.Minute
 )
 
-// directoryJobs reads slow mounted directories in the background, so that other stacks and later commits do not
+// directoryJobs reads slow mounted directories in the background, so that later commits and other sources do not
 // wait for them. The stack waits like one whose image is missing, and a retry collects the result.
 //
 // Only the commits controller uses it.
@@ -36,6 +39,7 @@ type directoryJobs struct {
 
 type directoryJob struct {
 	inputs string // see directoryInputs
+	mounts []mountedDirectory
 	cancel context.CancelFunc
 	done   chan struct{} // closed when the fields below are set
 
@@ -52,47 +56,76 @@ func (j *directoryJob) running() bool {
 	}
 }
 
-// read is renderer.readDirectories, except that it returns false while the directories are still being read.
-func (jobs *directoryJobs) read(ctx context.Context, r *renderer, c *candidate, mounts []mountedDirectory) (directoryResult, bool) {
-	name, inputs, running := c.found.Name, directoryInputs(c, mounts), 0
-	maps.DeleteFunc(jobs.slow, func(stack swarm.StackName, job *directoryJob) bool {
-		if stack == name && job.inputs != inputs {
-			job.cancel()
-			return true
-		}
-		if job.running() {
-			running++
-			return false
-		}
-		return time.Since(job.finished) > directoryResultKept
-	})
-	job := jobs.slow[name]
-	if job == nil {
-		if len(mounts) == 0 || running == maxDirectoryJobs || !c.mayWait() {
-			return r.readDirectories(ctx, c, mounts), true
-		}
-		job = jobs.start(ctx, r, *c, mounts)
-		select {
-		case <-job.done:
-			return job.result, true
-		case <-time.After(directoryPatience):
-			job.inputs, jobs.slow[name] = inputs, job
-		}
+// expired reports whether nobody has collected the job's result in time.
+func (j *directoryJob) expired() bool {
+	if j.running() {
+		return false
 	}
-	if job.running() {
-		return directoryResult{}, false
+	if j.result.err != nil {
+		return time.Since(j.finished) > directoryErrorKept
 	}
-	return job.result, true
+	return time.Since(j.finished) > directoryResultKept
 }
 
-// start takes a copy of the candidate, because admission goes on changing it.
-func (jobs *directoryJobs) start(ctx context.Context, r *renderer, c candidate, mounts []mountedDirectory) *directoryJob {
-	c.pins = slices.Clone(c.pins)
+// asRevision returns a stack that mounts what a finished job has stored, for the next read to build on.
+func (j *directoryJob) asRevision() *swarm.Stack {
+	var service swarm.Service
+	for _, mount := range j.mounts {
+		if dir, stored := j.result.stored[mount.Content]; stored {
+			mount.Content = dir.root
+			service.Task.Files = append(service.Task.Files, mount.File)
+		}
+	}
+	return &swarm.Stack{Services: []swarm.Service{service}}
+}
+
+// read is renderer.readDirectories, except that it returns false while the directories are still being read.
+func (jobs *directoryJobs) read(ctx context.Context, r *renderer, p *proposal, c *candidate, mounts []mountedDirectory) (directoryResult, bool) {
+	maps.DeleteFunc(jobs.slow, func(_ swarm.StackName, job *directoryJob) bool { return job.expired() })
+	name, inputs, mayWait := c.found.Name, directoryInputs(c, mounts), p.letsWait(c)
+	reader := *c // admission goes on changing the candidate
+	reader.pins = slices.Clone(c.pins)
+	if job := jobs.slow[name]; job != nil {
+		// A job for older files of the same directories goes on. Otherwise frequent commits would starve the stack.
+		if !slices.EqualFunc(job.mounts, mounts, func(a, b mountedDirectory) bool { return a.Name == b.Name }) {
+			job.cancel()
+		} else if mayWait && job.running() {
+			return directoryResult{}, false
+		} else if <-job.done; job.inputs == inputs {
+			return job.result, true
+		} else {
+			reader.pins = slices.Insert(reader.pins, 0, job.asRevision())
+		}
+		delete(jobs.slow, name)
+	}
+	if len(mounts) == 0 || !mayWait || jobs.running() >= maxDirectoryJobs {
+		return r.readDirectories(ctx, &reader, mounts), true
+	}
+	job := jobs.start(ctx, r, &reader, mounts)
+	select {
+	case <-job.done:
+		return job.result, true
+	case <-time.After(directoryPatience):
+		job.inputs, jobs.slow[name] = inputs, job
+		return directoryResult{}, false
+	}
+}
+
+func (jobs *directoryJobs) running() (count int) {
+	for _, job := range jobs.slow {
+		if job.running() {
+			count++
+		}
+	}
+	return count
+}
+
+func (jobs *directoryJobs) start(ctx context.Context, r *renderer, c *candidate, mounts []mountedDirectory) *directoryJob {
 	ctx, cancel := context.WithCancel(ctx)
-	job, began := &directoryJob{cancel: cancel, done: make(chan struct{})}, time.Now()
+	job, began := &directoryJob{mounts: mounts, cancel: cancel, done: make(chan struct{})}, time.Now()
 	jobs.Go(func() {
 		defer cancel()
-		job.result = r.readDirectories(ctx, &c, mounts)
+		job.result = r.readDirectories(ctx, c, mounts)
 		job.finished = time.Now()
 		close(job.done)
 		if job.finished.Sub(began) >= directoryPatience {
@@ -102,10 +135,17 @@ func (jobs *directoryJobs) start(ctx context.Context, r *renderer, c candidate, 
 	return job
 }
 
-// mayWait reports whether waiting loses nothing. A stack that is loaded again without a change may have a pending
-// revision with an approval, which a new problem would replace.
-func (c *candidate) mayWait() bool {
-	return c.touch != touchNo || c.record.Problem != nil && c.record.Problem.Kind == swarm.ProblemWaiting
+// letsWait reports whether a candidate can be judged later without changing any verdict. The stacks that one commit
+// changes need one approval if any of them endangers data, so they are never split. A new problem would also
+// replace a pending plan.
+func (p *proposal) letsWait(c *candidate) bool {
+	if c.touch == touchNo {
+		return c.record.Problem != nil && c.record.Problem.Kind == swarm.ProblemWaiting
+	}
+	changesOthers := slices.ContainsFunc(p.candidates, func(other *candidate) bool { return other != c && other.touch != touchNo })
+	removes := len(p.removed)+len(p.released) > 0
+	hasPlan := pendingPlan(c.record) != "" || len(p.superseded) > 0
+	return !changesOthers && !removes && !hasPlan
 }
 
 // directoryInputs identifies everything that the result of readDirectories depends on.

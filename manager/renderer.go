@@ -162,7 +162,7 @@ func (r *renderer) storeContent(ctx context.Context, p *proposal, c *candidate) 
 	if c.stack == nil {
 		return
 	}
-	if r.storeDirectories(ctx, c, p.directories); c.stack == nil {
+	if r.storeDirectories(ctx, p, c); c.stack == nil {
 		return
 	}
 	for _, service := range reconciler.Ordered(c.stack) {
