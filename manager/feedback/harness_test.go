@@ -23,6 +23,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/security/seal"
 	"github.com/gitswarm/gitswarm/internal/testutil/ramdisk"
 	"github.com/gitswarm/gitswarm/internal/util/codec"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/manager/blobs"
 	"github.com/gitswarm/gitswarm/manager/forge/forgetest"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -77,6 +78,7 @@ func run(t *testing.T, test func(*testing.T, *harness)) {
 		must(t, err)
 		h.propose(store.Command{PutCluster: &swarm.Cluster{SecretName: []byte("cluster secret")}})
 		h.propose(store.Command{PutSource: &swarm.Source{ID: "infra", URL: "https://forge.invalid/team/stacks.git", Credential: h.put(string(credential))}})
+		time.Sleep(sleep.Aligned(time.Second)) // controllers poll on full seconds
 		test(t, h)
 	})
 }
