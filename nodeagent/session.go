@@ -72,11 +72,11 @@ func (a *Agent) session(ctx context.Context, address string, patience time.Durat
 	a.identity.setProbationEnd(time.Now().Add(lasts))
 	defer a.identity.setProbationEnd(time.Time{})
 	a.outbox.repeat()
-	heard := make(chan struct{}, 1)
+	heard, awake := make(chan struct{}, 1), make(chan struct{}, 1)
 	heartbeats := make(chan time.Duration, 1)
 	heartbeats <- welcome.Heartbeat
-	group.Go(func() error { return a.speak(ctx, stream, heartbeats, description) })
-	group.Go(func() error { return a.hear(ctx, stream, client, heard, heartbeats) })
+	group.Go(func() error { return a.speak(ctx, stream, heartbeats, awake, description) })
+	group.Go(func() error { return a.hear(ctx, stream, client, func() { poke(heard); poke(awake) }, heartbeats) })
 	group.Go(func() error { return a.awaitProbation(ctx, lasts) })
 	group.Go(func() error { return endOfSilence(ctx, welcome.Silence, heard) })
 	return true, group.Wait()
@@ -84,14 +84,14 @@ func (a *Agent) session(ctx context.Context, address string, patience time.Durat
 
 // endOfSilence returns once nothing was heard for the time of silence. It counts timer intervals
 // instead of time, so that a stall of this process does not count against the manager. The first
-// half of them is a single wait, which the manager's regular messages always interrupt.
+// ones are a single wait, which the manager's regular messages always interrupt.
 func endOfSilence(ctx context.Context, silence time.Duration, heard <-chan struct{}) error {
 	if silence <= 0 {
 		return nil
 	}
 	interval := max(silence, leastHeartbeat) / silenceLooks
 	for quiet := 0; quiet < silenceLooks; {
-		intervals := max(silenceLooks/2-quiet, 1)
+		intervals := max(silenceLooks*3/5-quiet, 1)
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -125,9 +125,11 @@ func (a *Agent) greet(stream wire.Stream[wire.FromAgent, wire.FromManager], desc
 }
 
 // speak sends what there is to say, at once, and something at each heartbeat,
-// of which the last that was told counts.
-func (a *Agent) speak(ctx context.Context, stream wire.Stream[wire.FromAgent, wire.FromManager], heartbeats <-chan time.Duration, was swarm.NodeDescription) error {
-	beat := time.NewTicker(max(<-heartbeats, leastHeartbeat))
+// of which the last that was told counts. While it is awake for a message from the manager, it sends
+// a heartbeat that is due soon, which saves waking up for that.
+func (a *Agent) speak(ctx context.Context, stream wire.Stream[wire.FromAgent, wire.FromManager], heartbeats <-chan time.Duration, awake <-chan struct{}, was swarm.NodeDescription) error {
+	interval, sent := max(<-heartbeats, leastHeartbeat), time.Now()
+	beat := time.NewTicker(interval)
 	defer beat.Stop()
 	describe := time.NewTimer(describeEvery)
 	defer describe.Stop()
@@ -149,8 +151,14 @@ func (a *Agent) speak(ctx context.Context, stream wire.Stream[wire.FromAgent, wi
 			return ctx.Err()
 		case <-a.outbox.news:
 		case heartbeat := <-heartbeats:
-			beat.Reset(max(heartbeat, leastHeartbeat))
-		case <-beat.C:
+			interval = max(heartbeat, leastHeartbeat)
+			beat.Reset(interval)
+		case <-awake:
+			if time.Since(sent) > interval/2 {
+				m, sent = &wire.FromAgent{}, time.Now()
+				beat.Reset(interval)
+			}
+		case sent = <-beat.C:
 			m = &wire.FromAgent{}
 		case <-a.stopping:
 			m = a.redescribe(&was)
@@ -193,7 +201,7 @@ func (a *Agent) misses(keys []swarm.NodeKey) bool {
 }
 
 // hear takes deltas, opens streams and heeds notices, until the session ends.
-func (a *Agent) hear(ctx context.Context, stream wire.Stream[wire.FromAgent, wire.FromManager], client *wire.Client, heard chan struct{}, heartbeats chan time.Duration) error {
+func (a *Agent) hear(ctx context.Context, stream wire.Stream[wire.FromAgent, wire.FromManager], client *wire.Client, heard func(), heartbeats chan time.Duration) error {
 	var open sync.WaitGroup
 	defer open.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -205,7 +213,7 @@ func (a *Agent) hear(ctx context.Context, stream wire.Stream[wire.FromAgent, wir
 		if err != nil {
 			return fmt.Errorf("receive from manager: %w", err)
 		}
-		poke(heard)
+		heard()
 		a.link.clock.observe(m.Clock, time.Now())
 		if m.Delta != nil {
 			err := a.take(*m.Delta)

@@ -76,7 +76,7 @@ func TestOnlyNodeSendsFewerHeartbeatsUntilAnotherJoins(t *testing.T) {
 				return own.spacing == want
 			})
 		}
-		sendsEvery(beat)
+		sendsEvery(aloneInterval(beat) * 3 / 2)
 		if other := m.join("n1", wire.Held{}); other.welcome.Heartbeat != beat/4 {
 			t.Errorf("the second node is told to send a heartbeat every %s, want %s", other.welcome.Heartbeat, beat/4)
 		}

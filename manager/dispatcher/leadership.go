@@ -60,10 +60,13 @@ func (d *Dispatcher) checkInterval() time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.alone {
-		return d.settings.heartbeat * 5 / 8
+		return aloneInterval(d.settings.heartbeat)
 	}
 	return d.settings.heartbeat / 8
 }
+
+// aloneInterval is how often the only node is checked and exchanges messages with itself: by default, each second.
+func aloneInterval(heartbeat time.Duration) time.Duration { return heartbeat * 5 / 4 }
 
 // setAlone records whether the cluster consists of this node only. Its tasks then have nowhere to
 // fail over to, so heartbeats and checks are less frequent. The caller must hold d.mu.

@@ -5,14 +5,14 @@ import (
 	"reflect"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// send sends deltas and requests as they come up, and something at least once
-// in a heartbeat.
+// send sends deltas and requests as they come up, and an empty message after each quietTime.
 func (d *Dispatcher) send(ctx context.Context, s *session, stream agentStream) error {
-	quiet := time.NewTimer(d.heartbeat())
+	quiet := time.NewTimer(d.quietTime())
 	defer quiet.Stop()
 	for {
 		messages := d.nextMessages(s)
@@ -23,7 +23,7 @@ func (d *Dispatcher) send(ctx context.Context, s *session, stream agentStream) e
 			}
 		}
 		if len(messages) > 0 { // what woke it may concern others alone
-			quiet.Reset(d.heartbeat())
+			quiet.Reset(d.quietTime())
 		}
 		select {
 		case <-ctx.Done():
@@ -33,9 +33,19 @@ func (d *Dispatcher) send(ctx context.Context, s *session, stream agentStream) e
 			if err := stream.Send(&wire.FromManager{Clock: d.leaderClock()}); err != nil {
 				return err
 			}
-			quiet.Reset(d.heartbeat())
+			quiet.Reset(d.quietTime())
 		}
 	}
+}
+
+// quietTime returns how long a session may go without a message, from now.
+func (d *Dispatcher) quietTime() time.Duration {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.alone {
+		return sleep.Aligned(aloneInterval(d.settings.heartbeat))
+	}
+	return d.settings.heartbeat
 }
 
 // nextMessages returns what to send now.

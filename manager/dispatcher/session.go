@@ -183,7 +183,7 @@ func (d *Dispatcher) interval() time.Duration {
 func (d *Dispatcher) announceInterval() {
 	for _, s := range d.sessions {
 		if s.interval = d.interval(); d.alone {
-			s.interval = d.settings.heartbeat
+			s.interval = aloneInterval(d.settings.heartbeat) * 3 / 2 // the agent answers our message before that
 		}
 		s.notify()
 	}

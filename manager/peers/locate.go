@@ -27,8 +27,9 @@ func (p *Peers) Seek(ctx context.Context, state *store.Store, more func(context.
 	var nearby sync.WaitGroup
 	defer nearby.Wait()
 	nearby.Go(func() { p.findNearby(ctx, state) })
-	for sleep.For(ctx, sleep.Aligned(seekEvery)) == nil {
-		if leaderless(state) {
+	for interval := seekEvery; sleep.For(ctx, sleep.Aligned(interval)) == nil; {
+		if interval = seekAfter; leaderless(state) {
+			interval = seekEvery
 			p.ask(ctx, state, append(more(ctx), p.heard.Addresses()...))
 		}
 	}

@@ -8,9 +8,6 @@ import (
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
 )
 
-// leaderWatchInterval is below patience, so that a new follower notices its leader's silence in time.
-const leaderWatchInterval = 500 * time.Millisecond
-
 // watchLeader makes a follower stand for election soon after it has lost its leader.
 // Raft itself looks only when a timer ends that it began at some earlier time:
 // up to three times later than it could, and no follower votes for another
@@ -21,7 +18,10 @@ func (s *Store) watchLeader() {
 		s.compactLargeLog()
 		_, leader := s.raft.LeaderWithID()
 		limit := silenceLimit(s.servers(), raft.ServerID(s.node), leader)
-		moment := sleep.Aligned(leaderWatchInterval)
+		moment := patience
+		if len(s.servers()) == 1 { // only the log needs watching
+			moment = sleep.Aligned(time.Second)
+		}
 		if leader != "" && s.raft.State() == raft.Follower {
 			if silent := time.Since(s.raft.LastContact()); silent < limit {
 				moment = limit - silent

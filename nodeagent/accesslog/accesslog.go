@@ -31,7 +31,7 @@ const (
 )
 
 const (
-	pollInterval  = 500 * time.Millisecond // how often records are fetched from the router
+	pollInterval  = 500 * time.Millisecond // how often records are fetched from a busy router
 	pruneInterval = time.Hour
 	unroutedDir   = "-" // directory for requests that match no route; not a valid stack name
 )
@@ -72,7 +72,11 @@ func (l *Log) Keep(ctx context.Context, fetch func() (records []router.AccessRec
 			lastErr = msg
 			l.log.Warn("failed to write access log", "err", err)
 		}
-		if sleep.For(ctx, sleep.Aligned(pollInterval)) != nil {
+		interval := pollInterval
+		if len(records) == 0 {
+			interval *= 2
+		}
+		if sleep.For(ctx, sleep.Aligned(interval)) != nil {
 			return nil
 		}
 	}

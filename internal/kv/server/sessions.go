@@ -13,7 +13,7 @@ import (
 
 const (
 	expiryInterval = 250 * time.Millisecond
-	unusedInterval = 500 * time.Millisecond // while the cluster does not use the store
+	unusedInterval = time.Second // while the cluster does not use the store
 
 	// ttlMultiplier is how many TTLs a session outlives its last renewal. Consul documents "up to
 	// double", and Patroni relies on exactly that: it requests half of the TTL that it needs.
