@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	idleBefore = 10 * time.Second // until what a start costs is over
-	idleFor    = 30 * time.Second
+	idleBefore = 30 * time.Second // until the memory of a start has been released
+	idleFor    = time.Minute
 	idleWith   = 10 // containers
 )
 
