@@ -149,7 +149,7 @@ func TestPollingContinuesAfterError(t *testing.T) {
 				return records(fmt.Sprint("shop/web ", n)), 0, nil
 			})
 		}()
-		time.Sleep(4*pollInterval - pollInterval/2)
+		time.Sleep(4*pollInterval + pollInterval/2) // a poll without records is followed by a longer wait
 		cancel()
 		if err := <-done; err != nil {
 			t.Error(err)
