@@ -83,10 +83,10 @@ func (j *directoryJob) asRevision() *swarm.Stack {
 func (jobs *directoryJobs) read(ctx context.Context, r *renderer, p *proposal, c *candidate, mounts []mountedDirectory) (directoryResult, bool) {
 	maps.DeleteFunc(jobs.slow, func(_ swarm.StackName, job *directoryJob) bool { return job.expired() })
 	name, inputs, mayWait := c.found.Name, directoryInputs(c, mounts), p.letsWait(c)
-	reader := *c // admission goes on changing the candidate
+	reader := *c // admission keeps changing the candidate
 	reader.pins = slices.Clone(c.pins)
 	if job := jobs.slow[name]; job != nil {
-		// A job for older files of the same directories goes on. Otherwise frequent commits would starve the stack.
+		// A job for older files of the same directories continues. Otherwise frequent commits would starve the stack.
 		if !slices.EqualFunc(job.mounts, mounts, func(a, b mountedDirectory) bool { return a.Name == b.Name }) {
 			job.cancel()
 		} else if mayWait && job.running() {
