@@ -66,8 +66,8 @@ func (t *term) startImports(ctx context.Context) {
 	}
 }
 
-// awaitImports imports the backups of all nodes, so that a restore chooses among those that exist. A
-// node that does not respond does not prevent the restore. See refreshCopies.
+// awaitImports imports the backups of all nodes, so that a restore chooses among those that exist. For a
+// node that does not respond, see checkImported.
 func (m *Controller) awaitImports(ctx context.Context) {
 	ctx, stop := m.Store.WhileLeader(ctx)
 	defer stop()

@@ -60,14 +60,23 @@ func TestBackupRecordsFollowFilesOnNodes(t *testing.T) {
 			return strings.Join(found, " ")
 		}
 
+		c.setNode("n2", swarm.NodeUnknown)
+		if err := c.checkImported("shop/data"); err == nil {
+			c.Error("a restore may choose a backup before its node has connected")
+		}
+		c.setNode("n2", swarm.NodeReady)
 		c.fail("list", errInjected)
 		c.lead()
 		c.advance(time.Minute)
 		c.want("backups while the node does not respond", recorded(), "n2/deleted n2/kept")
+		if err := c.refreshCopies(c.Context(), "shop/data"); err == nil {
+			c.Error("a restore may choose a backup although its node has not listed the newer ones")
+		}
 
 		c.fail("list", nil)
 		c.advance(5 * time.Minute)
 		c.want("backups after it has responded", recorded(), "n2/kept")
+		c.want("choosing a backup", c.refreshCopies(c.Context(), "shop/data"), nil)
 
 		move("n2", "n3")
 		c.awaitImports(c.Context())

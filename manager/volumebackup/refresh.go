@@ -37,7 +37,30 @@ func (m *Controller) refreshCopies(ctx context.Context, volume swarm.VolumeID) e
 	nodes.Go(func() { m.awaitImports(ctx) })
 	unread := m.backupTargets().Refresh(ctx, m.Store.View().BackupTargets(), volume)
 	nodes.Wait()
-	return checkUnread(m.Store.View(), volume, unread, m.Store.Now())
+	if err := checkUnread(m.Store.View(), volume, unread, m.Store.Now()); err != nil {
+		return err
+	}
+	return m.checkImported(volume)
+}
+
+// checkImported returns an error if a volume's newest backup is only on a node that has never listed its backups
+// to this manager. If that node connected a moment later, a restore would miss the newer ones that it has.
+func (m *Controller) checkImported(volume swarm.VolumeID) error {
+	view := m.Store.View()
+	for _, backup := range slices.Backward(view.BackupsOf(volume)) {
+		if !backup.Good() {
+			continue
+		}
+		node, _ := view.Node(backup.Node)
+		_, imported := m.imported.Load(node.ID)
+		mayList := m.hasManifests(node) || node.State == swarm.NodeUnknown // as all nodes are after a cluster restore
+		if imported || !mayList || backup.Offsite.Target != "" {
+			return nil
+		}
+		return fmt.Errorf("node %s has not listed its backups yet, and may have a newer one. Try again, or add a backup's ID to the command",
+			hostname(view, node.ID))
+	}
+	return nil
 }
 
 // checkUnread returns an error if a volume's default copy depends on targets that could not be read.
