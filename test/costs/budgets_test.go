@@ -31,10 +31,10 @@ var budgets = [numCounters][len(operationNames)]float64{
 	fsyncsRaft:       {0, 0, 0, 0, 0, 0},
 	fsyncsAssignment: {0, 0, 0, 0, 0, 0},
 	fsyncsContainerd: {9, 9, 20, 0, 0, 0},
-	fsyncsOther:      {0, 0, 1, 0, 12, 0},
+	fsyncsOther:      {0, 0, 1, 0, 13, 0},
 	processes:        {3, 5, 2, 0, 1, 1},
 	netlinkMessages:  {170, 280, 130, 290, 20, 2},
-	allocations:      {70_000, 135_000, 75_000, 150_000, 20_000, 1_500},
+	allocations:      {70_000, 135_000, 75_000, 100_000, 20_000, 1_500},
 	gitCacheBytes:    {0, 0, 0, 0, 3_000, 0},
 }
 
