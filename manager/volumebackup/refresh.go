@@ -47,18 +47,15 @@ func (m *Controller) refreshCopies(ctx context.Context, volume swarm.VolumeID) e
 // to this manager. If that node connected a moment later, a restore would miss the newer ones that it has.
 func (m *Controller) checkImported(volume swarm.VolumeID) error {
 	view := m.Store.View()
-	for _, backup := range slices.Backward(view.BackupsOf(volume)) {
-		if !backup.Good() {
-			continue
-		}
-		node, _ := view.Node(backup.Node)
+	backups := copiesOf(view, volume).OfKind(copies.Backup).Where(func(c copies.Copy) bool { return c.Defect == copies.Intact })
+	for _, newest := range backups.NewestOfEachSlot() {
+		node, _ := view.Node(newest.Node)
 		_, imported := m.imported.Load(node.ID)
 		mayList := m.hasManifests(node) || node.State == swarm.NodeUnknown // as all nodes are after a cluster restore
-		if imported || !mayList || backup.Offsite.Target != "" {
-			return nil
+		if mayList && !imported && newest.Target == "" {
+			return fmt.Errorf("node %s has not listed its backups yet, and may have a newer one. "+
+				"Try again, or add a backup's ID to the command", hostname(view, node.ID))
 		}
-		return fmt.Errorf("node %s has not listed its backups yet, and may have a newer one. Try again, or add a backup's ID to the command",
-			hostname(view, node.ID))
 	}
 	return nil
 }
