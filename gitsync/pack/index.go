@@ -8,10 +8,12 @@ package pack
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/go-git/go-git/v5/plumbing"
 	"github.com/go-git/go-git/v5/plumbing/cache"
@@ -33,11 +35,14 @@ const MaxBase = 128 << 20
 // ErrRefused marks a pack that is refused for what it is: asking again gives the same.
 var ErrRefused = errors.New("packfile rejected")
 
-// packed is one object of a pack.
+// packed is one object of a pack. It is small, because a pack may have millions.
 type packed struct {
-	packfile.ObjectHeader
-	hash plumbing.Hash // zero until known
-	crc  uint32
+	offset int64
+	hash   plumbing.Hash // zero until known
+	crc    uint32
+	base   int32               // of a delta that gives its base's offset: the base's position, or -1
+	stored plumbing.ObjectType // as its header says
+	kind   plumbing.ObjectType // of its content; of a delta, it is known together with hash
 }
 
 // indexer finds the name of each object of a pack. What is no difference is
@@ -48,11 +53,11 @@ type indexer struct {
 	outside  Kept
 	appended bool
 	scanner  *packfile.Scanner
-	objects  []packed
-	byOffset map[int64]int
-	byHash   map[plumbing.Hash]int
+	objects  []packed         // by offset
 	bases    *cache.BufferLRU // content by offset
-	kinds    map[int]plumbing.ObjectType
+
+	references map[int]plumbing.Hash // the bases of deltas that name them by hash, by the delta's position
+	referenced map[plumbing.Hash]int // the positions of those bases; -1 until found
 }
 
 // Index reads a whole pack, checks its checksum, names its objects, and makes it whole if
@@ -70,14 +75,13 @@ func Index(ctx context.Context, pack io.ReadWriteSeeker, kept Kept) (index *idxf
 	}()
 
 	x := indexer{
-		ctx:      ctx,
-		pack:     pack,
-		outside:  kept,
-		scanner:  packfile.NewScanner(pack),
-		byOffset: map[int64]int{},
-		byHash:   map[plumbing.Hash]int{},
-		bases:    cache.NewBufferLRU(32 * cache.MiByte),
-		kinds:    map[int]plumbing.ObjectType{},
+		ctx:        ctx,
+		pack:       pack,
+		outside:    kept,
+		scanner:    packfile.NewScanner(pack),
+		references: map[int]plumbing.Hash{},
+		referenced: map[plumbing.Hash]int{},
+		bases:      cache.NewBufferLRU(32 * cache.MiByte),
 	}
 	checksum, err := x.scan()
 	if err != nil {
@@ -92,14 +96,7 @@ func Index(ctx context.Context, pack io.ReadWriteSeeker, kept Kept) (index *idxf
 		}
 	}
 
-	var w idxfile.Writer
-	for _, object := range x.objects {
-		w.Add(object.hash, uint64(object.Offset), object.crc)
-	}
-	if err := w.OnFooter(checksum); err != nil {
-		return nil, err
-	}
-	return w.Index()
+	return newIndex(x.objects, checksum), nil
 }
 
 // scan reads the pack once from its beginning to its end.
@@ -112,6 +109,7 @@ func (x *indexer) scan() (plumbing.Hash, error) {
 		return plumbing.ZeroHash, fmt.Errorf("%w: %d objects, the limit is %d", ErrRefused, count, maxObjects)
 	}
 
+	x.objects = make([]packed, 0, count+count/64) // with room for the bases of a thin pack
 	var inflated int64
 	for i := range int(count) {
 		if err := x.ctx.Err(); err != nil {
@@ -128,17 +126,39 @@ func (x *indexer) scan() (plumbing.Hash, error) {
 		if err != nil {
 			return plumbing.ZeroHash, err
 		}
-		x.objects = append(x.objects, object)
-		x.byOffset[object.Offset] = i
-		if !object.hash.IsZero() {
-			x.byHash[object.hash] = i
+		if header.Type == plumbing.REFDeltaObject {
+			x.references[i], x.referenced[header.Reference] = header.Reference, -1
 		}
+		x.objects = append(x.objects, object)
+	}
+	for i := range x.objects {
+		x.noteHash(i)
 	}
 	return x.scanner.Checksum()
 }
 
+// noteHash makes an object whose hash is known available as a base.
+func (x *indexer) noteHash(i int) {
+	hash := x.objects[i].hash
+	if _, isBase := x.referenced[hash]; isBase && !hash.IsZero() {
+		x.referenced[hash] = i
+	}
+}
+
+// position returns the position of the object at an offset, or -1 if none has been read there.
+func (x *indexer) position(offset int64) int {
+	i, found := slices.BinarySearchFunc(x.objects, offset, func(p packed, offset int64) int { return cmp.Compare(p.offset, offset) })
+	if !found {
+		return -1
+	}
+	return i
+}
+
 func (x *indexer) pass(header packfile.ObjectHeader) (packed, error) {
-	object := packed{ObjectHeader: header}
+	object := packed{offset: header.Offset, stored: header.Type, kind: header.Type}
+	if header.Type == plumbing.OFSDeltaObject {
+		object.base = int32(x.position(header.OffsetReference))
+	}
 	if header.Type.IsDelta() {
 		if header.Length > maxDelta {
 			return object, fmt.Errorf("%w: a delta has %d bytes, the limit is %d", ErrRefused, header.Length, maxDelta)
@@ -202,10 +222,10 @@ func (x *indexer) name(i int) (bool, error) {
 	chain := []int{i} // from the object down to what is whole or remembered
 	for {
 		last := chain[len(chain)-1]
-		if !x.objects[last].Type.IsDelta() {
+		if !x.objects[last].stored.IsDelta() {
 			break
 		}
-		if _, ok := x.bases.Get(x.objects[last].Offset); ok {
+		if _, ok := x.bases.Get(x.objects[last].offset); ok {
 			break
 		}
 		base, ok := x.base(last)
@@ -225,43 +245,37 @@ func (x *indexer) name(i int) (bool, error) {
 }
 
 func (x *indexer) base(i int) (int, bool) {
-	object := x.objects[i]
-	if object.Type == plumbing.OFSDeltaObject {
-		base, ok := x.byOffset[object.OffsetReference]
-		return base, ok && base < i
+	base := int(x.objects[i].base)
+	if x.objects[i].stored == plumbing.REFDeltaObject {
+		base = x.referenced[x.references[i]]
 	}
-	base, ok := x.byHash[object.Reference]
-	return base, ok
+	return base, base >= 0
 }
 
 // whole returns the content of an object that needs no base, or is remembered.
 func (x *indexer) whole(i int) ([]byte, plumbing.ObjectType, error) {
 	object := x.objects[i]
-	kind := object.Type
-	if kind.IsDelta() {
-		kind = x.kinds[i]
-	}
-	if content, ok := x.bases.Get(object.Offset); ok {
-		return content, kind, nil
+	if content, ok := x.bases.Get(object.offset); ok {
+		return content, object.kind, nil
 	}
 	content, err := x.inflate(i)
 	if err == nil {
-		x.bases.Put(object.Offset, content)
+		x.bases.Put(object.offset, content)
 	}
-	return content, kind, err
+	return content, object.kind, err
 }
 
 func (x *indexer) inflate(i int) ([]byte, error) {
-	object := x.objects[i]
-	if object.Length > MaxBase {
-		return nil, fmt.Errorf("%w: a delta base has %d bytes, the limit is %d", ErrRefused, object.Length, MaxBase)
-	}
-	if _, err := x.scanner.SeekObjectHeader(object.Offset); err != nil {
+	header, err := x.scanner.SeekObjectHeader(x.objects[i].offset)
+	if err != nil {
 		return nil, err
 	}
+	if header.Length > MaxBase {
+		return nil, fmt.Errorf("%w: a delta base has %d bytes, the limit is %d", ErrRefused, header.Length, MaxBase)
+	}
 	var b bytes.Buffer
-	b.Grow(int(object.Length))
-	_, _, err := x.scanner.NextObject(&b)
+	b.Grow(int(header.Length))
+	_, _, err = x.scanner.NextObject(&b)
 	return b.Bytes(), err
 }
 
@@ -284,11 +298,10 @@ func (x *indexer) apply(i int, base []byte, kind plumbing.ObjectType) ([]byte, e
 
 	object := &x.objects[i]
 	if object.hash.IsZero() {
-		object.hash = plumbing.ComputeHash(kind, content)
-		x.byHash[object.hash] = i
-		x.kinds[i] = kind
+		object.hash, object.kind = plumbing.ComputeHash(kind, content), kind
+		x.noteHash(i)
 	}
-	x.bases.Put(object.Offset, content)
+	x.bases.Put(object.offset, content)
 	return content, nil
 }
 

@@ -11,7 +11,6 @@ import (
 	"io"
 
 	"github.com/go-git/go-git/v5/plumbing"
-	"github.com/go-git/go-git/v5/plumbing/format/packfile"
 )
 
 // A thin pack holds differences from objects that the receiver has said it
@@ -25,16 +24,16 @@ func (x *indexer) complete() (bool, error) {
 	missing := map[plumbing.Hash]bool{}
 	before := len(x.objects)
 	for i := range before {
-		object := x.objects[i]
-		if _, here := x.byHash[object.Reference]; !object.hash.IsZero() || object.Type != plumbing.REFDeltaObject || here || missing[object.Reference] {
+		base, byHash := x.references[i]
+		if !byHash || x.referenced[base] >= 0 || missing[base] {
 			continue
 		}
-		missing[object.Reference] = true
-		kind, content, err := x.outside(object.Reference)
+		missing[base] = true
+		kind, content, err := x.outside(base)
 		if err != nil {
 			continue // another pass may name it; if none does, that is told
 		}
-		if err := x.append(object.Reference, kind, content); err != nil {
+		if err := x.append(base, kind, content); err != nil {
 			return false, err
 		}
 	}
@@ -55,12 +54,8 @@ func (x *indexer) append(id plumbing.Hash, kind plumbing.ObjectType, content []b
 		return err
 	}
 
-	x.byOffset[end], x.byHash[id] = len(x.objects), len(x.objects)
-	x.objects = append(x.objects, packed{
-		ObjectHeader: packfile.ObjectHeader{Type: kind, Offset: end, Length: int64(len(content))},
-		hash:         id,
-		crc:          crc32.ChecksumIEEE(entry),
-	})
+	x.referenced[id] = len(x.objects)
+	x.objects = append(x.objects, packed{offset: end, hash: id, crc: crc32.ChecksumIEEE(entry), stored: kind, kind: kind})
 	x.bases.Put(end, content)
 	x.appended = true
 	return nil
