@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"path"
 	"slices"
 	"strings"
 
@@ -80,7 +79,15 @@ func (n node) child(entry Entry) node {
 	if entry.Mode == gitlink {
 		entry.Mode, entry.submodule = fs.ModeDir|0o755, true
 	}
-	return node{entry, n.tree, path.Join(n.path, entry.Name)}
+	return node{entry, n.tree, childPath(n.path, entry.Name)}
+}
+
+// childPath is path.Join for the name of an entry, which needs no cleaning.
+func childPath(dir, name string) string {
+	if dir == "" {
+		return name
+	}
+	return dir + "/" + name
 }
 
 // open lists a directory. For a submodule it returns the root of the pinned commit, else n itself.
@@ -224,7 +231,7 @@ func (t *Tree) resolve(path string, submodules bool) (string, node, error) {
 		return "", node{}, errors.New("is not a valid path")
 	}
 
-	at := []node{t.rootNode()} // from the root down
+	at := append(make([]node, 0, 8), t.rootNode()) // from the root down
 	rest := strings.Split(path, "/")
 	for links := 0; len(rest) > 0; {
 		name := rest[0]
@@ -294,6 +301,9 @@ func (t *Tree) linkTarget(link Entry) (string, error) {
 }
 
 func pathOf(at []node) string {
+	if last := at[len(at)-1]; last.tree == at[0].tree {
+		return last.path
+	}
 	names := make([]string, 0, len(at))
 	for _, entry := range at[1:] {
 		names = append(names, entry.Name)

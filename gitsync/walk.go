@@ -43,7 +43,7 @@ func (t *Tree) Walk(ctx context.Context, dir string, visit func(path string, ent
 			return t.tooManyFiles()
 		}
 		for _, entry := range entries {
-			child, name := n.child(entry), path.Join(at, entry.Name)
+			child, name := n.child(entry), childPath(at, entry.Name)
 			if !child.Mode.IsRegular() {
 				if err := n.tree.describe(&child.Entry); err != nil {
 					return t.failed(name, err)

@@ -16,7 +16,7 @@ import (
 // search says how the stacks of a source are found.
 func search(view *store.View, source swarm.Source) gitsync.Search {
 	known := make(map[swarm.StackName]string)
-	for _, record := range view.Stacks() {
+	for record := range view.EachStack() {
 		if record.Source == source.ID && record.Accepted.Content != "" && !record.Removing {
 			known[record.Name] = record.Path
 		}
@@ -62,7 +62,7 @@ func fewFindings(all []swarm.Finding) []swarm.Finding {
 func (p *proposal) noteNewcomers(listed bool) {
 	view, source := p.view, p.source
 	approved := make(map[string]bool) // folders in which an accepted stack lies
-	for _, record := range view.Stacks() {
+	for record := range view.EachStack() {
 		if record.Source == source.ID && record.Accepted.Content != "" {
 			approved[path.Dir(record.Path)] = true
 		}

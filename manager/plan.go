@@ -359,10 +359,13 @@ func (p *planner) removals(ctx context.Context, found []gitsync.Found, change *p
 	for _, f := range found {
 		there[f.Name] = true
 	}
-	for _, record := range p.view.Stacks() {
+	for record := range p.view.EachStack() {
+		if there[record.Name] {
+			continue
+		}
 		renamed := slices.ContainsFunc(change.candidates, func(c *candidate) bool { return c.former == record.Name })
 		followsGit := record.Source == p.source.ID && !record.Removing && record.Applied == nil
-		if there[record.Name] || renamed || !followsGit || p.siblings.receive(record) {
+		if renamed || !followsGit || p.siblings.receive(*record) {
 			continue
 		}
 		stackView, _, err := p.viewStack(ctx, p.view, record.Name)

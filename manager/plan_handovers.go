@@ -90,9 +90,12 @@ func (p *planner) planJoint(ctx context.Context, change *proposal, plans []contr
 	for i := range plans {
 		plan := &plans[i]
 		next, planned := p.planned[plan.Name]
+		if !planned {
+			continue
+		}
 		record, _ := p.view.Stack(plan.Name)
 		before, _ := p.content(ctx, revisions.Base(record).Content) // the stack's own plan reports the error
-		if !planned || !isGiver(record, before, next, taken) {
+		if !isGiver(record, before, next, taken) {
 			continue
 		}
 		others := slices.DeleteFunc(slices.Clone(parts), func(name swarm.StackName) bool { return name == plan.Name })

@@ -124,15 +124,15 @@ func (p *proposal) noteDepartures(cache *sourceCache) error {
 func removedStacks(view *store.View, source swarm.SourceID, cache *sourceCache, superseded planSet) []swarm.StackRecord {
 	renamed := cache.renamed()
 	var removed []swarm.StackRecord
-	for _, record := range view.Stacks() {
-		if record.Held() && record.Head.Content == "" && !superseded[admissionOf(record)] { // its removal was judged already
+	for record := range view.EachStack() {
+		if record.Held() && record.Head.Content == "" && !superseded[admissionOf(*record)] { // its removal was judged already
 			continue
 		}
 		if record.Applied != nil { // by hand: nobody expects the tree to have it
 			continue
 		}
 		if _, there := cache.found[record.Name]; record.Source == source && !there && !record.Removing && !renamed[record.Name] {
-			removed = append(removed, record)
+			removed = append(removed, *record)
 		}
 	}
 	return removed
