@@ -2,7 +2,6 @@ package gitsync
 
 import (
 	"context"
-	"path"
 	"slices"
 	"strings"
 
@@ -21,11 +20,18 @@ const (
 // Changed returns the files, links and submodules that differ from old, sorted:
 // new ones, changed ones and those that are gone. Its cost grows with the
 // difference, not with the tree. A nil old gives all.
-func (t *Tree) Changed(old *Tree) ([]string, error) {
+func (t *Tree) Changed(old *Tree) ([]string, error) { return t.ChangedUpTo(old, 2*maxFiles) }
+
+// ChangedUpTo is Changed for callers that have another way to handle a large difference. It fails with
+// ErrTooManyFiles if more than limit files differ. A file that both trees have counts twice.
+func (t *Tree) ChangedUpTo(old *Tree, limit int) ([]string, error) {
 	changed := []string{}
 	note := func(path string, entry Entry) error {
 		if !entry.IsDir() {
 			changed = append(changed, path)
+		}
+		if len(changed) > limit {
+			return t.tooManyFiles()
 		}
 		return nil
 	}
@@ -98,7 +104,7 @@ func (w *walker) folder(at string, id, beside plumbing.Hash) error {
 		if err := w.ctx.Err(); err != nil {
 			return err
 		}
-		if err := w.entry(path.Join(at, entry.Name), entry, others); err != nil {
+		if err := w.entry(childPath(at, entry.Name), entry, others); err != nil {
 			return err
 		}
 	}

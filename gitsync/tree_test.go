@@ -109,6 +109,9 @@ func TestTellsWhatChangedByPath(t *testing.T) {
 	if err != nil || strings.Join(changed, " ") != "a dir/b dir/deep/c new/d swap swap/inner" {
 		t.Errorf("changed: %q, %v", changed, err)
 	}
+	if _, err := r.tree().ChangedUpTo(before, 5); !errors.Is(err, ErrTooManyFiles) {
+		t.Errorf("six changed files with a limit of five: %v", err)
+	}
 	same, err := before.Hash("same")
 	if err != nil {
 		t.Fatal(err)

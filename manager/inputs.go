@@ -23,6 +23,10 @@ const (
 	touchUnknown // what the stack reads is known once it is rendered
 )
 
+// maxComparedPaths is how many changed paths are compared with what each stack reads. For a larger commit, it is
+// cheaper to compare the digests of each stack's inputs.
+const maxComparedPaths = 10_000
+
 // progress is the way from what was read last of a source to a commit.
 type progress struct {
 	tree    *gitsync.Tree
@@ -39,7 +43,7 @@ type progress struct {
 func (a *accepter) progress(view *store.View, source swarm.Source, from *gitsync.Commit, old *sourceCache) progress {
 	p := progress{tree: from.Tree, old: old}
 	if old != nil {
-		changed, err := from.Tree.Changed(old.tree)
+		changed, err := from.Tree.ChangedUpTo(old.tree, maxComparedPaths)
 		p.changed, p.all = changed, err != nil
 		p.before = func() (*gitsync.Tree, map[swarm.StackName]gitsync.Found) { return old.tree, old.found }
 		return p
