@@ -98,6 +98,9 @@ func (a *accepter) reconcile(ctx context.Context, r controller.Request) (time.Ti
 	if ctx.Err() == nil && !errors.Is(err, store.ErrNotLeader) {
 		a.watches.Processed(report)
 	}
+	if err == nil {
+		a.directories.cancelObsolete(a.store.View())
+	}
 	a.prewarm.Reset(prewarmDelay)
 	return a.nextRetry(source), err
 }

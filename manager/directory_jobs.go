@@ -10,6 +10,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
+	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -108,6 +109,16 @@ func (jobs *directoryJobs) read(ctx context.Context, r *renderer, p *proposal, c
 	case <-time.After(directoryPatience):
 		job.inputs, jobs.slow[name] = inputs, job
 		return directoryResult{}, false
+	}
+}
+
+// cancelObsolete ends the jobs of stacks that no longer wait, for example because a commit has removed them.
+func (jobs *directoryJobs) cancelObsolete(view *store.View) {
+	for name, job := range jobs.slow {
+		if record, _ := view.Stack(name); record.Problem == nil || record.Problem.Kind != swarm.ProblemWaiting {
+			job.cancel()
+			delete(jobs.slow, name)
+		}
 	}
 }
 
