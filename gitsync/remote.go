@@ -21,6 +21,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync/internal/repack"
 	"github.com/gitswarm/gitswarm/gitsync/pack"
+	"github.com/gitswarm/gitswarm/internal/activity"
 	"github.com/gitswarm/gitswarm/internal/githubapp"
 	"github.com/gitswarm/gitswarm/internal/util/prose"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -182,6 +183,7 @@ func (r *remote) advance(ctx context.Context, with session, adv *packp.AdvRefs, 
 	if r.store.state.Load().holds(r.holder, tip) && swarm.NewRevision(branch, tip.String()) == known && tag == r.lastTag {
 		return nil, nil
 	}
+	defer activity.Begin(ctx, "fetching "+swarm.NewRevision(branch, tip.String()).Short())()
 	a := arrival{branch: branch, commit: tip, tag: tag, partial: r.path != ""}
 	stored := r.canReuse(a)
 	if stored {

@@ -82,6 +82,23 @@ func TestAnOversizedMountIsRefusedWithoutHoldingUpOtherStacks(t *testing.T) {
 	}
 }
 
+func TestACommitOfManyFilesChangesOnlyTheStacksThatReadThem(t *testing.T) {
+	s := siteForDirectories(t, swarm.Level)
+	s.push(map[string]string{"shop/compose.yaml": web("1", mountsConf), "shop/conf/a": "a", "blog/compose.yaml": web("1", "")})
+	shop, blog := s.healthy("shop"), s.healthy("blog")
+	files := map[string]string{"shop/conf/a": "b"}
+	for i := range maxComparedPaths + 1 {
+		files[fmt.Sprint("docs/", i)] = "text"
+	}
+	s.pushAndSync(files)
+	if s.healthy("shop").Accepted.Content == shop.Accepted.Content {
+		t.Error("shop was not updated")
+	}
+	if now := s.healthy("blog"); now.Head != blog.Head {
+		t.Errorf("blog went from %v to %v", blog.Head, now.Head)
+	}
+}
+
 // followSlowMount follows a repository whose stack shop mounts a file that the server sends only after release.
 // The further files are part of the same commit.
 func followSlowMount(s *site, files map[string]string) (server partialclone.Server, release func()) {
@@ -111,13 +128,53 @@ func (s *site) untilRuns(name swarm.StackName) {
 	s.until(string(name)+" runs", func(v *store.View) bool { record, _ := v.Stack(name); return record.Healthy.Content != "" })
 }
 
-func TestASlowMountDoesNotHoldUpLaterCommits(t *testing.T) {
-	s := siteForDirectories(t, swarm.Level)
-	server, release := followSlowMount(s, map[string]string{})
+func (s *site) untilShopWaitsForItsFiles() {
 	s.until("shop waits for its files", func(v *store.View) bool {
 		record, _ := v.Stack("shop")
 		return record.Problem != nil && strings.Contains(record.Problem.Text, "still reading the files that it mounts from site")
 	})
+}
+
+func TestANewLeaderFinishesASlowMount(t *testing.T) {
+	s := siteForDirectories(t, swarm.Level)
+	_, release := followSlowMount(s, map[string]string{})
+	s.untilShopWaitsForItsFiles()
+	s.lead()
+	release()
+	s.untilRuns("shop")
+}
+
+func TestReadingEndsWhenItsStackNoLongerWaitsForIt(t *testing.T) {
+	s := siteForDirectories(t, swarm.Level)
+	s.push(map[string]string{"shop/compose.yaml": web("1", ""), "blog/compose.yaml": web("missing", "")})
+	s.healthy("shop")
+	s.until("blog waits for its image", func(v *store.View) bool { record, _ := v.Stack("blog"); return record.Problem != nil })
+	jobs, canceled := directoryJobs{slow: map[swarm.StackName]*directoryJob{}}, map[swarm.StackName]bool{}
+	for _, name := range []swarm.StackName{"shop", "blog", "removed"} {
+		jobs.slow[name] = &directoryJob{cancel: func() { canceled[name] = true }}
+	}
+	jobs.cancelObsolete(s.config.Store.View())
+	if !canceled["shop"] || !canceled["removed"] || canceled["blog"] || len(jobs.slow) != 1 {
+		t.Errorf("canceled %v, and kept %v; want only blog kept", canceled, jobs.slow)
+	}
+}
+
+func TestASlowFetchIsReported(t *testing.T) {
+	s := siteForDirectories(t, swarm.Level)
+	_, release := followSlowMount(s, map[string]string{"deploy/README": "slow"})
+	s.until("the fetch is reported", func(*store.View) bool {
+		slow := s.monitor.Failing()
+		return len(slow) == 1 && slow[0].Item == "src-1" && strings.HasPrefix(slow[0].Error, "fetching main@")
+	})
+	release()
+	s.untilRuns("shop")
+	s.until("nothing is reported", func(*store.View) bool { return len(s.monitor.Failing()) == 0 })
+}
+
+func TestASlowMountDoesNotHoldUpLaterCommits(t *testing.T) {
+	s := siteForDirectories(t, swarm.Level)
+	server, release := followSlowMount(s, map[string]string{})
+	s.untilShopWaitsForItsFiles()
 	server.Commit(map[string]string{"deploy/blog/compose.yaml": strings.ReplaceAll(web("1", ""), "REGISTRY", s.registry)})
 	s.untilRuns("blog")
 

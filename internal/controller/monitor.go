@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/activity"
 	"github.com/gitswarm/gitswarm/manager/status"
 )
 
@@ -32,7 +33,10 @@ type pass struct {
 }
 
 // A Monitor collects the results of controllers, across terms. The zero value is ready.
-type Monitor struct{ byName sync.Map }
+type Monitor struct {
+	byName  sync.Map
+	tracked sync.Map // of *status.FailingController, which describe running activities
+}
 
 type monitorKey struct{}
 
@@ -40,6 +44,20 @@ type monitorKey struct{}
 // packages, whose signatures are released.
 func (m *Monitor) Observe(ctx context.Context) context.Context {
 	return context.WithValue(ctx, monitorKey{}, m)
+}
+
+// Track returns a context for work that a controller has started in the background. The Monitor reports its slow
+// activities like the slow passes of that key.
+func Track(ctx context.Context, name, key string) context.Context {
+	m, observed := ctx.Value(monitorKey{}).(*Monitor)
+	if !observed {
+		return ctx
+	}
+	return activity.Observe(ctx, func(description string) func() {
+		entry := &status.FailingController{Name: name, Item: key, Error: description, Stuck: true, Since: time.Now()}
+		m.tracked.Store(entry, nil)
+		return func() { m.tracked.Delete(entry) }
+	})
 }
 
 type stats struct {
@@ -71,7 +89,7 @@ func (m *Monitor) Counters() map[string]Counters {
 }
 
 // Failing returns the controllers that are stuck or keep failing, sorted by name, each with the key that began first.
-// The passes that are slow at what they Describe follow them.
+// The passes that are slow at what they Describe follow them, and then the slow activities; see Track.
 func (m *Monitor) Failing() (all []status.FailingController) {
 	var slow []status.FailingController
 	for name, value := range m.byName.Range {
@@ -90,6 +108,11 @@ func (m *Monitor) Failing() (all []status.FailingController) {
 			}
 		}
 		s.failures.mu.Unlock()
+	}
+	for key := range m.tracked.Range {
+		if entry := key.(*status.FailingController); time.Since(entry.Since) >= slowAfter {
+			slow = append(slow, *entry)
+		}
 	}
 	slices.SortFunc(all, func(a, b status.FailingController) int {
 		return cmp.Or(strings.Compare(a.Name, b.Name), a.Since.Compare(b.Since), strings.Compare(a.Item, b.Item))

@@ -95,7 +95,7 @@ func watchedFields(source swarm.Source) swarm.Source {
 }
 
 func (s *Watches) start(ctx context.Context, source swarm.Source, watches *sync.WaitGroup) {
-	ctx, stop := context.WithCancel(ctx)
+	ctx, stop := context.WithCancel(controller.Track(ctx, "sources", string(source.ID)))
 	w := &watch{source: source, stop: stop, trigger: make(chan struct{}, 1)}
 	s.running[source.ID] = w
 	watches.Go(func() {

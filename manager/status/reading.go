@@ -9,8 +9,8 @@ import (
 
 var codeCommitReading = define(Definition{
 	Code: "commit-reading", Kind: "ROLL", Severity: Info,
-	Meaning: "The leader is still reading a new commit, so the source's stacks may be out of date.",
-	Remedy:  "Wait. If it lasts, check the registries and the submodules' servers that the commit needs.",
+	Meaning: "The leader is still fetching or reading a new commit, so the source's stacks may be out of date.",
+	Remedy:  "Wait. If it lasts, check the git servers and registries that the commit needs.",
 })
 
 // isSlow reports whether the entry describes work in progress rather than a fault.
