@@ -1,6 +1,7 @@
 package feedback
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
@@ -22,9 +23,10 @@ type commitStatus struct {
 	open  bool   // it may still change without a new change
 }
 
-// statusOf presents the result of a commit. Reasons can quote container output, so they are optional.
-func statusOf(view *store.View, result changelog.Change, reasons bool) commitStatus {
-	state := result.State()
+// statusOf presents the result of a commit.
+func (p *statusPass) statusOf(ctx context.Context, result changelog.Change) commitStatus {
+	view, state := p.view, result.State()
+	reasons := p.config.Reasons // they can quote container output, so they are optional
 	s := commitStatus{state: forge.Failure, open: !state.Outcome.Final()}
 	var summary, details string
 	id := result.ID
@@ -45,6 +47,10 @@ func statusOf(view *store.View, result changelog.Change, reasons bool) commitSta
 	case state.Outcome == changelog.Superseded:
 		summary, s.Canceled = supersededText(view, part), true
 	default:
+		if name, reason := p.brokenStack(ctx, result); name != "" {
+			summary, details = string(name)+" was deployed, but is not healthy", explanation(changelog.State{Reason: reason}, reasons)
+			break
+		}
 		s.state = forge.Success
 		summary, details = successText(result), evidence(analysesOf(view, result.Parts...), false)
 	}
@@ -75,14 +81,40 @@ func decisivePart(result changelog.Change) *changelog.Part {
 func stillFailing(view *store.View, result changelog.Change) swarm.StackName {
 	failing := func(v swarm.Verification) bool { return !v.FailingSince.IsZero() }
 	for _, part := range result.Parts {
-		stack, _ := view.Stack(part.Stack)
-		alreadyRan := part.State.Cause == changelog.Unchanged && stack.Rollout.To.Content == part.To.Content
-		deployed := (stack.Rollout.ID == part.Rollout || alreadyRan) && stack.Rollout.Phase == swarm.PhaseHealthy
-		if deployed && slices.ContainsFunc(stack.Rollout.Verifications, failing) {
+		if stack, _ := view.Stack(part.Stack); runs(stack, part) && slices.ContainsFunc(stack.Rollout.Verifications, failing) {
 			return part.Stack
 		}
 	}
 	return ""
+}
+
+// runs reports whether a stack's newest rollout has deployed a part.
+func runs(stack swarm.StackRecord, part *changelog.Part) bool {
+	alreadyRan := part.State.Cause == changelog.Unchanged && stack.Rollout.To.Content == part.To.Content
+	return (stack.Rollout.ID == part.Rollout || alreadyRan) && stack.Rollout.Phase == swarm.PhaseHealthy
+}
+
+// brokenStack returns a stack that runs a commit, but for which `status --wait` fails, with the reason. A rollout
+// checks only the services that it changes, so it succeeds even if another one cannot start.
+func (p *statusPass) brokenStack(ctx context.Context, result changelog.Change) (_ swarm.StackName, reason string) {
+	var names []swarm.StackName
+	for _, part := range result.Parts {
+		if stack, _ := p.view.Stack(part.Stack); runs(stack, part) && stack.Problem == nil {
+			names = append(names, part.Stack)
+		}
+	}
+	if len(names) == 0 || p.contents == nil {
+		return "", ""
+	}
+	load := func(digest swarm.Digest) (*swarm.Stack, error) { return p.contents(ctx, digest) }
+	snap := status.Read(p.view, p.view.Now(), load, names...)
+	for _, name := range names {
+		stack, _ := p.view.Stack(name)
+		if outcome, ended := snap.Judge(stack, status.Goal{Stack: name}, status.Progress{}); ended && outcome.Code == status.CodeFailed {
+			return name, outcome.Text
+		}
+	}
+	return "", ""
 }
 
 func explanation(state changelog.State, reasons bool) string {

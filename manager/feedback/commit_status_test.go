@@ -113,6 +113,23 @@ func TestCommitWhoseRequestsStillFailIsRedWhileAnotherStackIsPending(t *testing.
 	})
 }
 
+func TestCommitIsRedIfAServiceThatItLeftAloneStaysDown(t *testing.T) {
+	run(t, func(t *testing.T, h *harness) {
+		head := h.push(withStatus)
+		content := swarm.Rendered{Revision: head, Content: "replicated"}
+		h.moveHead("infra", head, store.AcceptStack{Name: "shop", Head: content})
+		shop, _ := h.Store.View().Stack("shop")
+		crashed := swarm.Task{ID: "t1", Service: "shop/web", Slot: 1, Desired: swarm.DesiredRun}
+		crashed.Status = swarm.TaskStatus{State: swarm.TaskFailed, Since: time.Now().Add(-time.Hour)}
+		h.propose(store.Command{Decide: &store.Decide{Decision: swarm.Decision{
+			Stack: "shop", Version: shop.Version, Healthy: &content, Create: []swarm.Task{crashed},
+			Rollout: &swarm.Rollout{ID: 1, To: content, Phase: swarm.PhaseHealthy},
+		}}})
+		h.report()
+		h.wantShown(head, "gitswarm failure: c-2: shop was deployed, but is not healthy"+detailsHint)
+	})
+}
+
 func TestVariableThatRepairsACommitTurnsItGreen(t *testing.T) {
 	run(t, func(t *testing.T, h *harness) {
 		head := h.push(withStatus, "shop")

@@ -199,6 +199,7 @@ func (h *harness) contents(ctx context.Context, digest swarm.Digest) (*swarm.Sta
 	stack := new(swarm.Stack)
 	if digest == "replicated" {
 		stack.Services = []swarm.Service{{Name: "web", Mode: swarm.Replicated, Replicas: 1}}
+		stack.Services[0].Restart.Condition = swarm.RestartNone
 	} else if name, _, ok := strings.Cut(string(digest), " at "); ok {
 		rule := swarm.RouteRule{Match: swarm.MatchHost, Values: []string{name + ".example.org"}}
 		stack.Services = []swarm.Service{{Name: "web", Routes: []swarm.Route{{Rule: rule}}}}

@@ -255,7 +255,7 @@ func (p *statusPass) update(ctx context.Context, revision swarm.Revision) (open 
 		p.posted[commit] = shown
 	}
 	if result, recorded := p.view.CommitResult(p.source.ID, commit); recorded {
-		wanted := statusOf(p.view, result, p.config.Reasons)
+		wanted := p.statusOf(ctx, result)
 		return wanted.open, p.post(ctx, commit, wanted)
 	}
 	return p.updateUnrecorded(ctx, revision, shown)
