@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -165,7 +166,7 @@ func (a *Agent) speak(ctx context.Context, stream wire.Stream[wire.FromAgent, wi
 		case <-a.rekey:
 			describe.Reset(time.Until(described.Add(describeSpacing)))
 		case <-describe.C:
-			describe.Reset(describeEvery)
+			describe.Reset(sleep.Aligned(describeEvery))
 			if m = a.redescribe(&was); m != nil {
 				described = time.Now()
 			}

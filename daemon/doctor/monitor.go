@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/hostfeatures"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/nodeagent/network"
 	netdoctor "github.com/gitswarm/gitswarm/nodeagent/network/doctor"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime"
@@ -84,18 +85,12 @@ func (m *Monitor) Findings() []swarm.HostFinding { return *m.findings.Load() }
 
 // Run repeats the checks until ctx ends, and calls changed whenever the findings have changed.
 func (m *Monitor) Run(ctx context.Context, changed func()) error {
-	ticker := time.NewTicker(checkInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case now := <-ticker.C:
-			if m.check(now) {
-				changed()
-			}
+	for sleep.For(ctx, sleep.Aligned(checkInterval)) == nil {
+		if m.check(time.Now()) {
+			changed()
 		}
 	}
+	return nil
 }
 
 // NetworkChanged tells the monitor what the node's network is now, and which ports it serves. If the node

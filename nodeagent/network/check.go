@@ -16,6 +16,10 @@ func (n *Network) Check(ctx context.Context) (found []string, err error) {
 	return n.checkPart(ctx, everyone)
 }
 
+// mapCheckInterval is how often a partial check includes the eBPF maps. Reading them takes milliseconds even if
+// they are empty, and no firewall or network manager changes them.
+const mapCheckInterval = time.Minute
+
 func everyone(spaces []string) []string { return spaces }
 
 // checkPart is Check, but takes containers' namespaces for what they were at the last
@@ -64,9 +68,12 @@ func (n *Network) check(ctx context.Context, part func(spaces []string) []string
 		differ = n.differences()
 	}
 
-	found, err := n.sockets.Drift()
-	if err != nil {
-		return nil, fmt.Errorf("check network: %w", err)
+	var found []string
+	if complete := len(look) > len(spaces); complete || time.Since(n.mapsChecked) > mapCheckInterval {
+		if found, err = n.sockets.Drift(); err != nil {
+			return nil, fmt.Errorf("check network: %w", err)
+		}
+		n.mapsChecked = time.Now()
 	}
 	found = append(found, differ...)
 	readdressed := n.underlay.nat != behindNAT(n.underlay.own.Addr(), n.kernel.space(""))

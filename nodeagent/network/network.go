@@ -88,6 +88,8 @@ type Network struct {
 	taken  int                            // published ports that another program had at the last Set
 	undone bool                           // the last Set failed in part: what differs is nobody else's doing
 
+	mapsChecked time.Time // see mapCheckInterval
+
 	underlay        underlay                   // of the last Set
 	fits            room                       // the MTUs that the last Set derived
 	relays          map[swarm.NodeID]relayMode // as the probes want them

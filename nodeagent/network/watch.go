@@ -99,7 +99,7 @@ func (w *watcher) watchHost(ctx context.Context) {
 				part, share = everyone, lookShare
 			}
 			w.repair(ctx, part)
-			due.Reset(max(lookEvery, time.Duration(share)*time.Since(began)))
+			due.Reset(max(sleep.Aligned(lookEvery), time.Duration(share)*time.Since(began)))
 			continue
 		case <-w.host:
 		}

@@ -149,7 +149,7 @@ func (s *Sockets) read() error {
 
 // contents reads a table.
 func contents[K comparable, V any](table *ebpf.Map) (map[K]V, error) {
-	const atOnce = 4096
+	const atOnce = 256 // larger buffers would be most of an idle daemon's garbage
 	all, keys, values := map[K]V{}, make([]K, atOnce), make([]V, atOnce)
 	for cursor := new(ebpf.MapBatchCursor); ; {
 		n, err := table.BatchLookup(cursor, keys, values, nil)
