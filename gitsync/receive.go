@@ -25,9 +25,6 @@ func receivePack(ctx context.Context, keyring *seal.Keyring, dir string, r io.Re
 		if n > limit {
 			return nil, fmt.Errorf("%w: the commit is larger than %d MiB when packed: remove large files from the repository", pack.ErrRefused, limit>>20)
 		}
-		if _, err := f.Seek(0, io.SeekStart); err != nil {
-			return nil, fmt.Errorf("store pack: %w", err)
-		}
 		return pack.Index(ctx, f, bases)
 	})
 }

@@ -29,6 +29,9 @@ const (
 	maxChain    = 4095     // differences upon differences; git's own ceiling
 )
 
+// minObjectSize is the size of an empty object in a pack: its header and an empty zlib stream.
+const minObjectSize = 9
+
 // MaxBase is how large an object may be that a difference is applied to, in bytes.
 const MaxBase = 128 << 20
 
@@ -74,6 +77,13 @@ func Index(ctx context.Context, pack io.ReadWriteSeeker, kept Kept) (index *idxf
 		}
 	}()
 
+	size, err := pack.Seek(0, io.SeekEnd)
+	if err == nil {
+		_, err = pack.Seek(0, io.SeekStart)
+	}
+	if err != nil {
+		return nil, err
+	}
 	x := indexer{
 		ctx:        ctx,
 		pack:       pack,
@@ -83,7 +93,7 @@ func Index(ctx context.Context, pack io.ReadWriteSeeker, kept Kept) (index *idxf
 		referenced: map[plumbing.Hash]int{},
 		bases:      cache.NewBufferLRU(32 * cache.MiByte),
 	}
-	checksum, err := x.scan()
+	checksum, err := x.scan(size)
 	if err != nil {
 		return nil, err
 	}
@@ -99,8 +109,8 @@ func Index(ctx context.Context, pack io.ReadWriteSeeker, kept Kept) (index *idxf
 	return newIndex(x.objects, checksum), nil
 }
 
-// scan reads the pack once from its beginning to its end.
-func (x *indexer) scan() (plumbing.Hash, error) {
+// scan reads the pack, which has size bytes, once from its beginning to its end.
+func (x *indexer) scan(size int64) (plumbing.Hash, error) {
 	_, count, err := x.scanner.Header()
 	if err != nil {
 		return plumbing.ZeroHash, err
@@ -109,7 +119,8 @@ func (x *indexer) scan() (plumbing.Hash, error) {
 		return plumbing.ZeroHash, fmt.Errorf("%w: %d objects, the limit is %d", ErrRefused, count, maxObjects)
 	}
 
-	x.objects = make([]packed, 0, count+count/64) // with room for the bases of a thin pack
+	expected := min(int64(count), size/minObjectSize)   // the header may lie
+	x.objects = make([]packed, 0, expected+expected/64) // with room for the bases of a thin pack
 	var inflated int64
 	for i := range int(count) {
 		if err := x.ctx.Err(); err != nil {
