@@ -69,12 +69,12 @@ func (a *accepter) progress(view *store.View, source swarm.Source, from *gitsync
 
 // touch tells by what is remembered whether the commit touched a stack.
 func (p progress) touch(f gitsync.Found, record swarm.StackRecord) touch {
-	if p.old != nil && !p.all {
+	if p.old != nil {
 		reads, known := p.old.reads[f.Name]
 		switch {
 		case !gitsync.Same(p.old.found[f.Name], f):
 			return touchYes
-		case len(p.changed) == 0, known && !gitsync.Touches(p.changed, f, reads):
+		case !p.all && len(p.changed) == 0, known && !p.changes(f, reads):
 			return touchNo
 		case known:
 			return touchYes
@@ -93,6 +93,18 @@ func (p progress) touch(f gitsync.Found, record swarm.StackRecord) touch {
 		return touchNo
 	}
 	return touchUnknown
+}
+
+// changes reports whether the commit changes a path that a stack was read from. The digest in a stack's record would
+// not do, because it covers whole directories if the stack reads many files.
+func (p progress) changes(f gitsync.Found, reads []string) bool {
+	if !p.all {
+		return gitsync.Touches(p.changed, f, reads)
+	}
+	paths := slices.Concat(reads, f.Files)
+	was, errBefore := p.old.tree.Digest(paths)
+	now, err := p.tree.Digest(paths)
+	return errBefore != nil || err != nil || was != now
 }
 
 // noteInputs notes what a candidate was rendered from, and decides for one that had

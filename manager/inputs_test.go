@@ -1,11 +1,15 @@
 package manager
 
 import (
+	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -178,5 +182,32 @@ func TestAStackKeepsWaitingForWhatIsOutside(t *testing.T) {
 	waits := &swarm.Problem{Kind: swarm.ProblemWaiting, Since: time.Now()}
 	if c := (&candidate{touch: touchNo, record: swarm.StackRecord{Name: "shop", Problem: waits}}); c.stays(false) {
 		t.Error("a stack whose image has come does not go on")
+	}
+}
+
+func TestACommitOfManyFilesTouchesOnlyStacksThatReadThem(t *testing.T) {
+	found := gitsync.Found{Name: "shop", Dir: "shop", Files: []string{"shop/compose.yaml"}}
+	var reads []string
+	for i := range 200 { // more than a stack's record names
+		reads = append(reads, fmt.Sprintf("env/%d.env", i))
+	}
+	treeWith := func(changed string) *gitsync.Tree {
+		dir := t.TempDir()
+		for _, name := range slices.Concat(reads, found.Files, []string{"env/other.env"}) {
+			must(t, os.MkdirAll(filepath.Join(dir, filepath.Dir(name)), 0o700))
+			must(t, os.WriteFile(filepath.Join(dir, name), fmt.Append(nil, name == changed), 0o600))
+		}
+		commit, err := gitsync.FromDir(dir)
+		must(t, err)
+		return commit.Tree
+	}
+	old := &sourceCache{tree: treeWith(""), found: map[swarm.StackName]gitsync.Found{"shop": found}, reads: map[swarm.StackName][]string{"shop": reads}}
+	inputs, err := gitsync.InputsOf(old.tree, found, reads)
+	must(t, err)
+	for changed, want := range map[string]touch{"env/other.env": touchNo, "env/7.env": touchYes, "shop/compose.yaml": touchYes} {
+		p := progress{tree: treeWith(changed), old: old, all: true}
+		if got := p.touch(found, swarm.StackRecord{Name: "shop", Inputs: inputs}); got != want {
+			t.Errorf("a change of %s gives touch %d, want %d", changed, got, want)
+		}
 	}
 }
