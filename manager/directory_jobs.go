@@ -112,10 +112,12 @@ func (jobs *directoryJobs) read(ctx context.Context, r *renderer, p *proposal, c
 	}
 }
 
-// cancelObsolete ends the jobs of stacks that no longer wait, for example because a commit has removed them.
+// cancelObsolete ends the running jobs of stacks that no longer wait, for example because a commit has removed them.
+// A finished job is kept, because a stack that now waits for a build is read again afterwards.
 func (jobs *directoryJobs) cancelObsolete(view *store.View) {
 	for name, job := range jobs.slow {
-		if record, _ := view.Stack(name); record.Problem == nil || record.Problem.Kind != swarm.ProblemWaiting {
+		record, _ := view.Stack(name)
+		if waits := record.Problem != nil && record.Problem.Kind == swarm.ProblemWaiting; !waits && job.running() {
 			job.cancel()
 			delete(jobs.slow, name)
 		}
