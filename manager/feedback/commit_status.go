@@ -47,8 +47,11 @@ func (p *statusPass) statusOf(ctx context.Context, result changelog.Change) comm
 	case state.Outcome == changelog.Superseded:
 		summary, s.Canceled = supersededText(view, part), true
 	default:
-		if name, reason := p.brokenStack(ctx, result); name != "" {
-			summary, details = string(name)+" was deployed, but is not healthy", explanation(changelog.State{Reason: reason}, reasons)
+		if short := p.shortage(ctx, result); short.summary != "" {
+			summary, details, s.open = short.summary, detailsHint, short.open
+			if p.poll = p.poll || short.open; short.pending {
+				s.state = forge.Pending
+			}
 			break
 		}
 		s.state = forge.Success
@@ -92,29 +95,6 @@ func stillFailing(view *store.View, result changelog.Change) swarm.StackName {
 func runs(stack swarm.StackRecord, part *changelog.Part) bool {
 	alreadyRan := part.State.Cause == changelog.Unchanged && stack.Rollout.To.Content == part.To.Content
 	return (stack.Rollout.ID == part.Rollout || alreadyRan) && stack.Rollout.Phase == swarm.PhaseHealthy
-}
-
-// brokenStack returns a stack that runs a commit, but for which `status --wait` fails, with the reason. A rollout
-// checks only the services that it changes, so it succeeds even if another one cannot start.
-func (p *statusPass) brokenStack(ctx context.Context, result changelog.Change) (_ swarm.StackName, reason string) {
-	var names []swarm.StackName
-	for _, part := range result.Parts {
-		if stack, _ := p.view.Stack(part.Stack); runs(stack, part) && stack.Problem == nil {
-			names = append(names, part.Stack)
-		}
-	}
-	if len(names) == 0 || p.contents == nil {
-		return "", ""
-	}
-	load := func(digest swarm.Digest) (*swarm.Stack, error) { return p.contents(ctx, digest) }
-	snap := status.Read(p.view, p.view.Now(), load, names...)
-	for _, name := range names {
-		stack, _ := p.view.Stack(name)
-		if outcome, ended := snap.Judge(stack, status.Goal{Stack: name}, status.Progress{}); ended && outcome.Code == status.CodeFailed {
-			return name, outcome.Text
-		}
-	}
-	return "", ""
 }
 
 func explanation(state changelog.State, reasons bool) string {

@@ -113,21 +113,53 @@ func TestCommitWhoseRequestsStillFailIsRedWhileAnotherStackIsPending(t *testing.
 	})
 }
 
-func TestCommitIsRedIfAServiceThatItLeftAloneStaysDown(t *testing.T) {
-	run(t, func(t *testing.T, h *harness) {
-		head := h.push(withStatus)
-		content := swarm.Rendered{Revision: head, Content: "replicated"}
-		h.moveHead("infra", head, store.AcceptStack{Name: "shop", Head: content})
+func TestCommitIsNotGreenWhileAServiceThatItLeftAloneIsDown(t *testing.T) {
+	const (
+		waiting = "gitswarm pending: c-2: waiting for shop to become healthy" + detailsHint
+		red     = "gitswarm failure: c-2: shop" + notHealthy + detailsHint
+		green   = "gitswarm success: c-2: stack shop is healthy"
+	)
+	addTask := func(h *harness, state swarm.TaskState) {
 		shop, _ := h.Store.View().Stack("shop")
-		crashed := swarm.Task{ID: "t1", Service: "shop/web", Slot: 1, Desired: swarm.DesiredRun}
-		crashed.Status = swarm.TaskStatus{State: swarm.TaskFailed, Since: time.Now().Add(-time.Hour)}
-		h.propose(store.Command{Decide: &store.Decide{Decision: swarm.Decision{
-			Stack: "shop", Version: shop.Version, Healthy: &content, Create: []swarm.Task{crashed},
-			Rollout: &swarm.Rollout{ID: 1, To: content, Phase: swarm.PhaseHealthy},
-		}}})
-		h.report()
-		h.wantShown(head, "gitswarm failure: c-2: shop was deployed, but is not healthy"+detailsHint)
-	})
+		h.propose(store.Command{PutNode: &swarm.Node{ID: "n1", State: swarm.NodeReady}})
+		task := swarm.Task{ID: "t1", Service: "shop/web", Slot: 1, Node: "n1", Desired: swarm.DesiredRun}
+		task.Status = swarm.TaskStatus{State: state, Since: time.Now().Add(-time.Hour)}
+		h.propose(store.Command{Decide: &store.Decide{Decision: swarm.Decision{Stack: "shop", Version: shop.Version, Create: []swarm.Task{task}}}})
+	}
+	for name, test := range map[string]struct {
+		then func(*harness)
+		want []string
+	}{
+		"crashed":    {func(h *harness) { addTask(h, swarm.TaskFailed) }, []string{waiting, red}},
+		"starts":     {func(h *harness) { addTask(h, swarm.TaskHealthy) }, []string{waiting, green}},
+		"never runs": {func(*harness) { advance(replicaPatience + statusInterval) }, []string{waiting, red}},
+		"recovers": {func(h *harness) {
+			advance(replicaPatience + statusInterval)
+			addTask(h, swarm.TaskHealthy)
+		}, []string{waiting, red, green}},
+		"replaced": {func(h *harness) {
+			advance(replicaPatience + statusInterval)
+			h.push(withStatus, "shop")
+			h.finishRollout("shop", swarm.PhaseHealthy)
+		}, []string{waiting, red}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			run(t, func(t *testing.T, h *harness) {
+				head := h.push(withStatus)
+				content := swarm.Rendered{Revision: head, Content: "replicated"}
+				h.moveHead("infra", head, store.AcceptStack{Name: "shop", Head: content})
+				shop, _ := h.Store.View().Stack("shop")
+				h.propose(store.Command{Decide: &store.Decide{Decision: swarm.Decision{
+					Stack: "shop", Version: shop.Version, Healthy: &content,
+					Rollout: &swarm.Rollout{ID: 1, To: content, Phase: swarm.PhaseHealthy},
+				}}})
+				h.report()
+				test.then(h)
+				advance(statusInterval + settle)
+				h.wantStatuses(head, test.want...)
+			})
+		})
+	}
 }
 
 func TestVariableThatRepairsACommitTurnsItGreen(t *testing.T) {

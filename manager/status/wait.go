@@ -13,6 +13,11 @@ func (s Snapshot) Judge(r swarm.StackRecord, goal Goal, seen Progress) (outcome 
 	return s.waitFor(goal, seen).judge(r)
 }
 
+// JudgeReplicas is Judge for what the stack runs now, whatever holds back its newer commits.
+func (s Snapshot) JudgeReplicas(r swarm.StackRecord) (outcome Outcome, ok bool) {
+	return s.waitFor(Goal{Stack: r.Name}, Progress{}).judgeServices(r)
+}
+
 // JudgeAll sums up the stacks of a goal. The line of each stack that goes on
 // is in pending; ok is false while there is one.
 func (s Snapshot) JudgeAll(goal Goal, seen Progress) (outcome Outcome, pending []string, ok bool) {
