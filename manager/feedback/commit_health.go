@@ -2,7 +2,6 @@ package feedback
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
@@ -29,23 +28,23 @@ type shortage struct {
 // shortage examines the stacks of a commit whose rollouts have succeeded. A rollout checks only the services that it
 // changes, so it succeeds even if another one cannot start.
 func (p *statusPass) shortage(ctx context.Context, result changelog.Change) (found shortage) {
-	shown := p.posted[result.Revision.Commit()]
-	if shown.State == forge.Success { // a later failure is not this commit's
+	commit := result.Revision.Commit()
+	if p.posted[commit].State == forge.Success { // a later failure is not this commit's
 		return found
 	}
 	var running []swarm.StackName
 	for _, part := range result.Parts {
 		if stack, _ := p.view.Stack(part.Stack); runs(stack, part) && !stack.IsStopped() && p.contents != nil {
 			running = append(running, part.Stack)
-		} else if summary := string(part.Stack) + notHealthy; strings.Contains(shown.Text, " "+summary) {
-			return shortage{summary: summary}
+		} else if p.unhealthy[commit] == part.Stack { // it can no longer recover
+			return shortage{summary: string(part.Stack) + notHealthy}
 		}
 	}
 	if len(running) == 0 {
 		return found
 	}
 	now := p.Store.Now()
-	overdue := now.Sub(result.Ended) > replicaPatience || strings.Contains(shown.Text, notHealthy)
+	overdue := now.Sub(result.Ended) > replicaPatience || p.unhealthy[commit] != ""
 	load := func(digest swarm.Digest) (*swarm.Stack, error) { return p.contents(ctx, digest) }
 	snap := status.Read(p.view, now, load, running...)
 	for _, name := range running {
@@ -53,6 +52,7 @@ func (p *statusPass) shortage(ctx context.Context, result changelog.Change) (fou
 		switch outcome, ended := snap.JudgeReplicas(stack); {
 		case ended && outcome.Code == status.CodeHealthy:
 		case ended || overdue:
+			p.unhealthy[commit] = name
 			return shortage{summary: string(name) + notHealthy, open: true}
 		case !found.pending:
 			found = shortage{summary: "waiting for " + string(name) + " to become healthy", pending: true, open: true}

@@ -35,6 +35,7 @@ type report struct {
 
 	name      string                       // of the statuses in posted
 	posted    map[string]forge.CommitState // what the forge is known to show, by commit
+	unhealthy map[string]swarm.StackName   // the stack for which a deployed commit was called a failure
 	retryAt   time.Time                    // earliest next attempt after a failure
 	rateLimit backoff
 }
@@ -189,12 +190,13 @@ func (p *statusPass) postDue(ctx context.Context) {
 		return
 	}
 	if name := statusName(p.source, p.progress.Suffix); p.name != name {
-		p.name, p.posted = name, make(map[string]forge.CommitState)
+		p.name, p.posted, p.unhealthy = name, make(map[string]forge.CommitState), make(map[string]swarm.StackName)
 	}
 	err := p.postQueued(ctx)
 	maps.DeleteFunc(p.posted, func(commit string, _ forge.CommitState) bool {
 		return commit != p.head.Commit() && !p.isQueued(commit)
 	})
+	maps.DeleteFunc(p.unhealthy, func(commit string, _ swarm.StackName) bool { return !p.isQueued(commit) })
 	if p.removed.IsZero() {
 		p.recordError(ctx, p.source, err)
 	}
