@@ -13,25 +13,25 @@ import (
 // also takes the next step while this node's keys are being renewed. Watch calls it
 // as often as it pays.
 func (n *Network) Check(ctx context.Context) (found []string, err error) {
-	return n.checkPart(ctx, everyone)
+	return n.checkPart(ctx, everyone, 0)
 }
 
-// mapCheckInterval is how often a partial check includes the eBPF maps. Reading them takes milliseconds even if
+// mapCheckInterval is how often Watch checks the eBPF maps. Reading them takes milliseconds even if
 // they are empty, and no firewall or network manager changes them.
 const mapCheckInterval = time.Minute
 
 func everyone(spaces []string) []string { return spaces }
 
 // checkPart is Check, but takes containers' namespaces for what they were at the last
-// look if they are not in the part.
-func (n *Network) checkPart(ctx context.Context, part func(spaces []string) []string) (found []string, err error) {
+// look if they are not in the part. It skips the eBPF maps if their last check is newer than mapAge.
+func (n *Network) checkPart(ctx context.Context, part func(spaces []string) []string, mapAge time.Duration) (found []string, err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.want.host == nil {
 		return nil, nil // nothing was set yet
 	}
 	undone := n.undone
-	n.memory.spend(func() { found, err = n.check(ctx, part) })
+	n.memory.spend(func() { found, err = n.check(ctx, part, mapAge) })
 	n.memory.tidy()
 	n.reports.Lock()
 	defer n.reports.Unlock()
@@ -42,7 +42,7 @@ func (n *Network) checkPart(ctx context.Context, part func(spaces []string) []st
 	return found, err
 }
 
-func (n *Network) check(ctx context.Context, part func(spaces []string) []string) ([]string, error) {
+func (n *Network) check(ctx context.Context, part func(spaces []string) []string, mapAge time.Duration) ([]string, error) {
 	freed := false
 	if n.taken > 0 {
 		_, taken := n.proxied.Listen(n.want.host.Forwarded)
@@ -69,7 +69,7 @@ func (n *Network) check(ctx context.Context, part func(spaces []string) []string
 	}
 
 	var found []string
-	if complete := len(look) > len(spaces); complete || time.Since(n.mapsChecked) > mapCheckInterval {
+	if time.Since(n.mapsChecked) >= mapAge {
 		if found, err = n.sockets.Drift(); err != nil {
 			return nil, fmt.Errorf("check network: %w", err)
 		}

@@ -135,7 +135,7 @@ func (n *Network) differs(ctx context.Context, spaces ...string) bool {
 func (w *watcher) repair(ctx context.Context, part func(spaces []string) []string) bool {
 	n := w.network
 	told := n.Repair()
-	found, err := n.checkPart(ctx, part)
+	found, err := n.checkPart(ctx, part, mapCheckInterval)
 	switch {
 	case ctx.Err() != nil:
 	case err != nil || n.Repair() != told:

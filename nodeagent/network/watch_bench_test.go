@@ -15,7 +15,7 @@ func BenchmarkLook(b *testing.B) {
 	m.receive(100)
 	var turn roundRobin
 	for name, look := range map[string]func() error{
-		"in turn":    func() error { _, err := m.network.checkPart(b.Context(), turn.next); return err },
+		"in turn":    func() error { _, err := m.network.checkPart(b.Context(), turn.next, mapCheckInterval); return err },
 		"everything": func() error { _, err := m.network.Check(b.Context()); return err },
 		"host":       func() error { return m.network.kernel.refresh(b.Context(), []string{""}, m.network.want) },
 	} {
