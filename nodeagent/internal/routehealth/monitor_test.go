@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -71,7 +72,9 @@ func withNode(t *testing.T, test func(*testing.T, *node)) {
 		n.Monitor = New(n, filepath.Join(t.TempDir(), "failing"), func() { n.reported.Add(1) })
 		n.root.Store(200)
 		n.deploy("a")
-		go func() { _ = n.Run(t.Context()) }()
+		var running sync.WaitGroup
+		running.Go(func() { _ = n.Run(t.Context()) })
+		t.Cleanup(running.Wait) // it writes to the temporary directory
 		test(t, n)
 	})
 }
