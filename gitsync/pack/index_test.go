@@ -165,7 +165,7 @@ func TestRefusesPacksThatUnfoldWithoutEnd(t *testing.T) {
 		"delta over the limit":  {packOf(2, small, refDelta(t, id, huge)), "limit"},
 		"too many objects":      {packOf(maxObjects+1, small), "limit"},
 		"fewer objects than it": {packOf(9, small), "invalid pack"},
-		"a lie about its count": {packOf(maxObjects, small), "invalid pack"},
+		"a lie about its count": {packOf(maxObjects)[:12], "invalid pack"},
 		"base that is nowhere":  {packOf(1, refDelta(t, id, repeatDelta(1, 1))), "not sent"},
 		"itself as its base":    {packOf(1, refDelta(t, plumbing.ZeroHash, repeatDelta(1, 1))), "not sent"},
 		"no checksum":           {packOf(1, small)[:30], "invalid pack"},
