@@ -105,7 +105,6 @@ packages: ## build the packages and clients in dist/ (GOARCH=arm64 for ARM)
 
 .PHONY: lint
 lint: ## run golangci-lint and go vet
-	@scripts/conda-tools golangci-lint=golangci-lint=2.12.2
 	@nice -n 19 scripts/lint $(TAGS)
 
 .PHONY: verify
@@ -216,7 +215,7 @@ demo-preview: setup compile ## pull request previews with a real Gitea, CI runne
 lint-scripts: ## run shellcheck on the scripts, oxlint on the web UI and actionlint on the workflows
 	@scripts/setup --ci
 	git grep -l -E '^#!/.*(/| )(ba)?sh$$' -- ':!*.go' ':!*.md' ':!*testdata/*' | xargs shellcheck --severity=warning
-	npx --yes oxlint@1.99.0 --deny-warnings --ignore-pattern '**/vendor/**' manager/page/assets
+	npx --yes oxlint@1.101.0 --deny-warnings --ignore-pattern '**/vendor/**' manager/page/assets
 	@scripts/conda-tools actionlint=actionlint=1.7.12
 	actionlint
 

@@ -1,6 +1,6 @@
 module github.com/gitswarm/gitswarm
 
-go 1.26.8
+go 1.27.0
 
 require (
 	cel.dev/cel-go v0.33.2

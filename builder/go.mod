@@ -1,6 +1,6 @@
 module github.com/gitswarm/gitswarm/builder
 
-go 1.26.8
+go 1.27.0
 
 require (
 	github.com/containerd/containerd/v2 v2.4.2

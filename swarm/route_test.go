@@ -12,13 +12,13 @@ func TestRuleStringUsesTraefikSyntax(t *testing.T) {
 	header := swarm.RouteRule{Match: swarm.MatchHeader, Name: "X-Key", Values: []string{"a`b"}}
 	for want, rule := range map[string]swarm.RouteRule{
 		"": {},
-		"Host(`a.example.org`) || Host(`b.example.org`)":                         host,
-		"PathPrefix(`/api`)":                                                     path,
-		"Header(`X-Key`, \"a`b\")":                                               header,
+		"Host(`a.example.org`) || Host(`b.example.org`)": host,
+		"PathPrefix(`/api`)":                             path,
+		"Header(`X-Key`, \"a`b\")":                       header,
 		"(Host(`a.example.org`) || Host(`b.example.org`)) && PathPrefix(`/api`)": {Match: swarm.MatchAll, Rules: []swarm.RouteRule{host, path}},
-		"Query(`debug`)":                                                         {Match: swarm.MatchQuery, Name: "debug", Values: []string{""}},
-		"!PathPrefix(`/api`)":                                                    {Match: swarm.MatchNot, Rules: []swarm.RouteRule{path}},
-		"!(Host(`a.example.org`) || Host(`b.example.org`))":                      {Match: swarm.MatchNot, Rules: []swarm.RouteRule{host}},
+		"Query(`debug`)":      {Match: swarm.MatchQuery, Name: "debug", Values: []string{""}},
+		"!PathPrefix(`/api`)": {Match: swarm.MatchNot, Rules: []swarm.RouteRule{path}},
+		"!(Host(`a.example.org`) || Host(`b.example.org`))": {Match: swarm.MatchNot, Rules: []swarm.RouteRule{host}},
 		"PathPrefix(`/api`) && !(PathPrefix(`/api`) && PathPrefix(`/api`)) || PathPrefix(`/api`)": {Match: swarm.MatchAny, Rules: []swarm.RouteRule{
 			{Match: swarm.MatchAll, Rules: []swarm.RouteRule{path, {Match: swarm.MatchNot, Rules: []swarm.RouteRule{{Match: swarm.MatchAll, Rules: []swarm.RouteRule{path, path}}}}}}, path}},
 	} {

@@ -22,6 +22,8 @@ jobs:
         with: {fetch-depth: 0, persist-credentials: false}
       - uses: actions/setup-go@v5
         with: {go-version-file: go.mod, cache: false}
+      - uses: actions/setup-node@v4
+        with: {node-version-file: .node-version}
       # Each group compiles different packages, so each has its own cache.
       - uses: actions/cache@v4
         with:

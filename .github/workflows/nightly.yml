@@ -22,5 +22,7 @@ jobs:
         with: {fetch-depth: 0, persist-credentials: false}
       - uses: actions/setup-go@v5
         with: {go-version-file: go.mod}
+      - uses: actions/setup-node@v4
+        with: {node-version-file: .node-version}
       - uses: mamba-org/setup-micromamba@v2
       - run: sudo --preserve-env=CI,GOTOOLCHAIN,MAMBA_ROOT_PREFIX env "PATH=$PATH" make nightly GROUP=${{ matrix.group }}

@@ -95,7 +95,7 @@ func TestStreamsAndUpgradesPassThroughAFollower(t *testing.T) {
 			}
 		}
 		answer.Body.Close()
-		synctest.Wait()
+		synctest.Sleep(time.Second) // net/http first tries to drain the body
 		if !strings.Contains(c.managers["m3"].done(), "reader left") {
 			t.Fatal("the leader goes on with a stream whose reader left")
 		}

@@ -2,7 +2,7 @@
 // their dependencies out of gitswarm's go.mod.
 module github.com/gitswarm/gitswarm/test/conformance
 
-go 1.26.8
+go 1.27.0
 
 tool (
 	github.com/summerwind/h2spec/cmd/h2spec

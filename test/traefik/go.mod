@@ -1,6 +1,6 @@
 module github.com/gitswarm/gitswarm/test/traefik
 
-go 1.26.8
+go 1.27.0
 
 require (
 	github.com/gitswarm/gitswarm v0.0.0

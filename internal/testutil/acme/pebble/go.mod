@@ -1,7 +1,7 @@
 // Pebble is built from a separate module to keep its dependencies out of gitswarm's go.mod.
 module github.com/gitswarm/gitswarm/internal/testutil/acme/pebble
 
-go 1.26.8
+go 1.27.0
 
 tool github.com/letsencrypt/pebble/v2/cmd/pebble
 

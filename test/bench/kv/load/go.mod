@@ -1,7 +1,7 @@
 // The client of the key-value benchmark, and the etcd that it is paired with.
 module github.com/gitswarm/gitswarm/test/bench/kv/load
 
-go 1.26.8
+go 1.27.0
 
 tool go.etcd.io/etcd/server/v3
 

@@ -1,7 +1,7 @@
 // Traefik is built in a separate module to keep its dependencies out of gitswarm's go.mod.
 module github.com/gitswarm/gitswarm/test/bench/router/traefik
 
-go 1.26.8
+go 1.27.0
 
 tool github.com/traefik/traefik/v3/cmd/traefik
 
