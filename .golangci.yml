@@ -49,6 +49,9 @@ linters:
     rules:
       - path: _test\.go
         linters: [errcheck, errorlint, revive, misspell]
+      # Stored keys, and those that users share with sops and older age programs, are X25519 keys.
+      - text: 'SA1019: filippo\.io/age\.(GenerateX25519Identity|ParseX25519Recipient|ParseRecipients) '
+        linters: [staticcheck]
 formatters:
   enable: [gofmt]
 issues:

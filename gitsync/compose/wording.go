@@ -28,6 +28,7 @@ var composeWords = []struct {
 	{lazyregexp.New(`error while interpolating ([^ ]+: )?(?:failed to cast to expected type: )?`), "$1"},
 	{lazyregexp.New(`strconv\.\w+: parsing ("[^"]*"): .*`), "$1 is not a number"},
 	{lazyregexp.New(`invalid boolean: (.*)`), "$1 must be true or false"},
+	{lazyregexp.New(`.*unexpected type \S+ for (?:path|target)$`), errMistyped.Error()},
 	{lazyregexp.New(`unexpected type \S+`), "is not KEY=VALUE"},
 	{lazyregexp.New(`unexpected value type \S+ for mode`), "is not a valid file mode; use the form 0440"},
 	{lazyregexp.New(`unexpected value type \S+ for .*`), "has a value of the wrong type"},

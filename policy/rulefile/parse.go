@@ -86,7 +86,7 @@ func parse(data []byte) (parsed file, problems []*textfile.Problem) {
 	err := decoder.Decode(&parsed)
 	if loadErrs, ok := errors.AsType[*yaml.LoadErrors](err); ok {
 		for _, loadErr := range loadErrs.Errors {
-			problems = append(problems, &textfile.Problem{Line: loadErr.Line, Text: rewordYAMLError(loadErr.Err.Error())})
+			problems = append(problems, &textfile.Problem{Line: loadErr.Mark.Line, Text: rewordYAMLError(loadErr.Message)})
 		}
 		return parsed, problems
 	}

@@ -13,7 +13,7 @@ import (
 var textReaders = map[string][]string{
 	"the errors of other programs and libraries have no codes": {
 		"daemon/doctor/checks.go:mendCrun", "gitsync/compose/", "gitsync/lfs_ssh.go", "gitsync/ssh.go",
-		"internal/cli/machine/ssh.go", "internal/cli/version_skew.go", "internal/util/envfile/", "internal/util/fsutil/textfile/",
+		"internal/cli/machine/ssh.go", "internal/cli/version_skew.go", "internal/util/envfile/",
 		"manager/certificates/failure.go", "manager/forge/request.go", "manager/registry/explain.go", "nodeagent/runtime/",
 		"policy/compile.go", "policy/rulefile/parse.go", "swarm/template_exec.go",
 	},

@@ -5,8 +5,7 @@ import (
 	"errors"
 	"runtime"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/gitswarm/gitswarm/internal/kv"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -39,7 +38,7 @@ func (s *Server) write(ctx context.Context, c *call) (kv.Response, error) {
 	switch c.Method {
 	case kv.CreateSession:
 		session := c.Session
-		session.ID, session.Task, session.Node = uuid.NewString(), c.task.ID, nodeName(c.view, c.node)
+		session.ID, session.Task, session.Node = uuid.NewV4().String(), c.task.ID, nodeName(c.view, c.node)
 		w.Create = &session
 	case kv.DestroySession:
 		if c.view.Keyspace(c.stack).Session(c.Session.ID) == nil {

@@ -55,12 +55,13 @@ func compareWithComposeGo(t rapid.TB, text string) {
 	want, wantErr := template.Substitute(text, values)
 	got, err := Expand(text, values)
 	_, required := errors.AsType[*template.MissingRequiredError](wantErr)
+	_, invalid := errors.AsType[*template.InvalidTemplateError](wantErr)
 	switch unset := warnings.LastEntry() != nil; {
 	case unset && wantErr == nil:
 		if !errors.Is(err, ErrUnset) && !strings.Contains(got, "$") {
 			t.Fatalf("Expand(%q) = %q, %v; a variable is not set", text, got, err)
 		}
-	case required:
+	case required && !invalid: // compose-go goes on after invalid text, and reports both
 		if !errors.Is(err, ErrUnset) {
 			t.Fatalf("Expand(%q) = %q, %v; want %v", text, got, err, wantErr)
 		}

@@ -3,6 +3,7 @@ package textfile
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"regexp"
 	"strings"
@@ -26,7 +27,7 @@ func ReadYAML(data []byte, into any) (extraDocLine int, err error) {
 	if loadErrs, ok := errors.AsType[*yaml.LoadErrors](err); ok {
 		messages := make([]string, len(loadErrs.Errors))
 		for i, loadErr := range loadErrs.Errors {
-			messages[i] = goType.ReplaceAllString(loadErr.Error(), "")
+			messages[i] = fmt.Sprintf("line %d: %s", loadErr.Mark.Line, goType.ReplaceAllString(loadErr.Message, ""))
 		}
 		return 0, errors.New(strings.Join(messages, "; "))
 	}

@@ -1,11 +1,14 @@
 package textfile
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
 	"regexp"
-	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"go.yaml.in/yaml/v4"
 )
 
 // unicodeSpaces lists characters that look like a space but are not whitespace in YAML. They
@@ -19,27 +22,18 @@ var (
 	unicodeSeparator = regexp.MustCompile(`^(?:[ \t]*|[ \t]*(?:- +)*-|[^#"']*?[\w"'.-]:)([` + unicodeSpaces + `])`)
 )
 
-// yamlPosition matches a position in a go-yaml error. go-yaml's parser counts lines from 0, and
-// prints line 0 as "<unknown position>". Its scanner counts lines from 1.
-var yamlPosition = regexp.MustCompile(`(?:line (\d+)(?:, column \d+)?|<unknown position>|offset (\d+))(: )?`)
-
 // YAMLProblem converts a go-yaml error into a Problem that has a position in the file. If there is
 // a tab or Unicode space near that position, the Problem names that character as the cause.
 func YAMLProblem(text []byte, err error) *Problem {
-	cause := strings.TrimPrefix(err.Error(), "yaml: ")
-	at := 1
-	if found := yamlPosition.FindAllStringSubmatch(cause, -1); len(found) > 0 {
-		last := found[len(found)-1]
-		if number, convErr := strconv.Atoi(last[1]); convErr == nil {
-			at = number
-			if strings.HasSuffix(fmt.Sprintf("%T", err), "ParserError") && !strings.Contains(cause, "unknown anchor") {
-				at++
-			}
+	cause, at := strings.TrimPrefix(err.Error(), "yaml: "), 1
+	if loadErr, ok := errors.AsType[*yaml.LoadError](err); ok {
+		cause, at = loadErr.Message, max(loadErr.Mark.Line, 1)
+		if loadErr.ContextMsg != "" {
+			cause = loadErr.ContextMsg + ": " + cause
 		}
-		if offset, convErr := strconv.Atoi(last[2]); convErr == nil {
-			at = 1 + strings.Count(string(text[:min(max(offset, 0), len(text))]), "\n")
+		if loadErr.Stage == yaml.ReaderStage { // it knows only the offset
+			at = 1 + bytes.Count(text[:min(loadErr.Mark.Index, len(text))], []byte("\n"))
 		}
-		cause = strings.ReplaceAll(yamlPosition.ReplaceAllString(cause, ""), " at ", ": ")
 	}
 	if found := badWhitespaceNear(strings.Split(string(text), "\n"), at); found != nil {
 		found.Text += " (" + cause + ")" // keep the original error in case the nearby tab is harmless
