@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
-	"github.com/gitswarm/gitswarm/manager/forge"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -29,9 +28,6 @@ type shortage struct {
 // changes, so it succeeds even if another one cannot start.
 func (p *statusPass) shortage(ctx context.Context, result changelog.Change) (found shortage) {
 	commit := result.Revision.Commit()
-	if p.posted[commit].State == forge.Success { // a later failure is not this commit's
-		return found
-	}
 	var running []swarm.StackName
 	for _, part := range result.Parts {
 		if stack, _ := p.view.Stack(part.Stack); runs(stack, part) && !stack.IsStopped() && p.contents != nil {

@@ -47,22 +47,34 @@ func (p *statusPass) statusOf(ctx context.Context, result changelog.Change) comm
 	case state.Outcome == changelog.Superseded:
 		summary, s.Canceled = supersededText(view, part), true
 	default:
+		s.state = forge.Success
+		summary, details = successText(result), evidence(analysesOf(view, result.Parts...), false)
+		if p.shows(result.Revision.Commit(), s.described(id, summary, details)) {
+			break // success is final, but a commit that is deployed again must earn it again
+		}
 		if short := p.shortage(ctx, result); short.summary != "" {
-			summary, details, s.open = short.summary, detailsHint, short.open
+			s.state, summary, details, s.open = forge.Failure, short.summary, detailsHint, short.open
 			if p.poll = p.poll || short.open; short.pending {
 				s.state = forge.Pending
 			}
-			break
 		}
-		s.state = forge.Success
-		summary, details = successText(result), evidence(analysesOf(view, result.Parts...), false)
 	}
-	s.plain = id.String() + ": " + summary // first, where truncation spares it
-	s.text = s.plain + details
+	s = s.described(id, summary, details)
 	if cluster, _ := view.Cluster(); cluster.Settings.API.Domain != "" {
 		s.URL = "https://" + cluster.Settings.API.Domain + changelog.PagePath(id)
 	}
 	return s
+}
+
+func (s commitStatus) described(id changelog.ID, summary, details string) commitStatus {
+	s.plain = id.String() + ": " + summary // first, where truncation spares it
+	s.text = s.plain + details
+	return s
+}
+
+// states returns the status as the forge stores it, with the full description and with the plain one.
+func (s commitStatus) states() (full, plain forge.CommitState) {
+	return forge.CommitState{State: s.state, Text: forge.Description(s.text)}, forge.CommitState{State: s.state, Text: forge.Description(s.plain)}
 }
 
 // decisivePart returns the part that failed first, or else the one that has the state of the whole change.

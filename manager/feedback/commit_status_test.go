@@ -162,6 +162,27 @@ func TestCommitIsNotGreenWhileAServiceThatItLeftAloneIsDown(t *testing.T) {
 	}
 }
 
+func TestGreenCommitThatIsDeployedAgainIsJudgedAgain(t *testing.T) {
+	run(t, func(t *testing.T, h *harness) {
+		h.report()
+		first := h.push(withStatus, "shop")
+		h.finishRollout("shop", swarm.PhaseHealthy)
+		advance(settle)
+		h.push(withStatus, "shop")
+		advance(settle)
+
+		content := swarm.Rendered{Revision: first, Content: "replicated"} // its replica never starts
+		h.moveHead("infra", first, store.AcceptStack{Name: "shop", Head: content})
+		shop, _ := h.Store.View().Stack("shop")
+		h.propose(store.Command{Decide: &store.Decide{Decision: swarm.Decision{
+			Stack: "shop", Version: shop.Version, Healthy: &content,
+			Rollout: &swarm.Rollout{ID: 2, To: content, Phase: swarm.PhaseHealthy},
+		}}})
+		advance(settle)
+		h.wantStatuses(first, healthy, "gitswarm pending: c-3: waiting for shop to become healthy"+detailsHint)
+	})
+}
+
 func TestVariableThatRepairsACommitTurnsItGreen(t *testing.T) {
 	run(t, func(t *testing.T, h *harness) {
 		head := h.push(withStatus, "shop")

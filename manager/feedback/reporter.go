@@ -292,13 +292,17 @@ func (p *statusPass) updateUnrecorded(ctx context.Context, revision swarm.Revisi
 	return pending || isHead && wanted.state == forge.Failure, p.post(ctx, revision.Commit(), wanted)
 }
 
+func (p *statusPass) shows(commit string, s commitStatus) bool {
+	full, plain := s.states()
+	return p.posted[commit] == full || p.posted[commit] == plain
+}
+
 // post sets a status unless the forge shows it already.
 func (p *statusPass) post(ctx context.Context, commit string, wanted commitStatus) error {
-	state := forge.CommitState{State: wanted.state, Text: forge.Description(wanted.text)}
-	plain := forge.CommitState{State: wanted.state, Text: forge.Description(wanted.plain)}
-	if p.posted[commit] == state || p.posted[commit] == plain {
+	if p.shows(commit, wanted) {
 		return nil
 	}
+	state, plain := wanted.states()
 	if err := p.connect(ctx); err != nil {
 		return err
 	}
