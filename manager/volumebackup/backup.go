@@ -156,8 +156,8 @@ func (t *term) beginRequested(ctx context.Context, volume swarm.VolumeID, slots 
 	if _, running := Running(view.BackupsOf(volume)); running {
 		return swarm.Backup{}, errOtherPart
 	}
-	if isRestoring(view, volume) {
-		return swarm.Backup{}, errors.New("the volume is being restored; see `gitswarm events`")
+	if err := checkIdle(view, volume); err != nil {
+		return swarm.Backup{}, err
 	}
 	from, err := t.findSource(ctx, view, s, t.Store.Now(), canWait)
 	if err != nil {

@@ -176,9 +176,7 @@ func (t *term) beginMembers(ctx context.Context, members []target, by string, ca
 		var err error
 		if _, running := Running(view.BackupsOf(s.volume)); running {
 			err = errOtherPart
-		} else if isRestoring(view, s.volume) {
-			err = errors.New("it is being restored; see `gitswarm events`")
-		} else {
+		} else if err = checkIdle(view, s.volume); err == nil {
 			sources[i], err = t.findSource(ctx, view, s, t.Store.Now(), canWait)
 		}
 		if err != nil {

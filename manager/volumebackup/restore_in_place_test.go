@@ -54,7 +54,7 @@ func TestInPlaceRestoreOfDumpIsFinished(t *testing.T) {
 		c.want("draining tasks", c.draining(), "t1@n1: volume is being restored")
 		c.want("volume while its task runs", c.get("n1"), "rows")
 		_, err := c.Begin(c.Context(), "shop/data", "ben")
-		c.wantError(err, "being restored")
+		c.wantError(err, "volume restore shop/data --cancel")
 
 		c.stopTasks()
 		c.advance(time.Second)

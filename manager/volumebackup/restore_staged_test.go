@@ -561,6 +561,6 @@ func TestRestoreBlocksOnlyItsOwnVolume(t *testing.T) {
 		_, err := c.Restore(c.Context(), "shop/data", "", "", "ben")
 		c.wantError(err, "--cancel")
 		_, err = c.Begin(c.Context(), "shop/data", "ben")
-		c.wantError(err, "being restored")
+		c.wantError(err, "volume restore shop/data --cancel")
 	})
 }
