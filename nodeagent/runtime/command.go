@@ -150,12 +150,15 @@ func (r *Runtime) runnerOf(l *life) string {
 }
 
 // bundle is the container's OCI bundle directory.
-func (r *Runtime) bundle(l *life) string {
+func (r *Runtime) bundle(l *life) string { return filepath.Join(r.bundles(), l.container.ID()) }
+
+// bundles is the directory in which containerd keeps the bundles of this runtime's containers.
+func (r *Runtime) bundles() string {
 	state := hostState
 	if r.embedded != nil {
 		state = filepath.Join(r.config.RunDir, "containerd")
 	}
-	return filepath.Join(state, "io.containerd.runtime.v2.task", r.config.Namespace, l.container.ID())
+	return filepath.Join(state, "io.containerd.runtime.v2.task", r.config.Namespace)
 }
 
 // hearStart tells the parent what to run and waits until that runs.

@@ -322,6 +322,20 @@ func TestATaskWhoseShimIsKilledEndsAsLost(t *testing.T) {
 	d.stop()
 }
 
+func TestSweepRemovesABundleWhoseRemovalWasInterrupted(t *testing.T) {
+	config := daemonConfig(t)
+	hidden := filepath.Join(config.RunDir, "containerd", "io.containerd.runtime.v2.task", config.Namespace, ".shop-web")
+	if err := os.MkdirAll(filepath.Join(hidden, "rest"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	d := launch(t, config)
+	d.do(order{Do: "sweep"})
+	if _, err := os.Stat(hidden); !os.IsNotExist(err) {
+		t.Errorf("the hidden bundle is still there: %v", err)
+	}
+	d.stop()
+}
+
 func TestAnotherBuildStopsWhatThisOneStarted(t *testing.T) {
 	config := daemonConfig(t)
 	d := launch(t, config)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/containerd/containerd/v2/core/snapshots"
 	"github.com/containerd/errdefs"
@@ -40,7 +41,20 @@ func (r *Runtime) Sweep(ctx context.Context, keep func(swarm.TaskID) bool) error
 		builds[filepath.Dir(record.Runtime.Name)] = true
 	}
 	owned = r.withPlanned(owned)
-	errs = append(errs, r.sweepDirs(owned), r.sweepCgroups(owned), r.dropBuilds(builds))
+	errs = append(errs, r.sweepDirs(owned), r.sweepCgroups(owned), r.sweepBundles(), r.dropBuilds(builds))
+	return errors.Join(errs...)
+}
+
+// sweepBundles completes interrupted removals of bundles. containerd unmounts a bundle and hides it before it
+// removes the files, and never looks at a hidden one again.
+func (r *Runtime) sweepBundles() error {
+	var errs []error
+	entries, _ := os.ReadDir(r.bundles()) // it does not exist before the first container
+	for _, entry := range entries {
+		if strings.HasPrefix(entry.Name(), ".") {
+			errs = append(errs, os.RemoveAll(filepath.Join(r.bundles(), entry.Name())))
+		}
+	}
 	return errors.Join(errs...)
 }
 
