@@ -48,8 +48,11 @@ func (r *Runtime) Sweep(ctx context.Context, keep func(swarm.TaskID) bool) error
 // sweepBundles completes interrupted removals of bundles. containerd unmounts a bundle and hides it before it
 // removes the files, and never looks at a hidden one again.
 func (r *Runtime) sweepBundles() error {
+	entries, err := os.ReadDir(r.bundles())
+	if err != nil && !errors.Is(err, os.ErrNotExist) { // it does not exist before the first container
+		return fmt.Errorf("list bundles: %w", err)
+	}
 	var errs []error
-	entries, _ := os.ReadDir(r.bundles()) // it does not exist before the first container
 	for _, entry := range entries {
 		if strings.HasPrefix(entry.Name(), ".") {
 			errs = append(errs, os.RemoveAll(filepath.Join(r.bundles(), entry.Name())))
