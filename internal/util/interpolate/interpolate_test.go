@@ -61,7 +61,7 @@ func compareWithComposeGo(t rapid.TB, text string) {
 		if !errors.Is(err, ErrUnset) && !strings.Contains(got, "$") {
 			t.Fatalf("Expand(%q) = %q, %v; a variable is not set", text, got, err)
 		}
-	case required && !invalid: // compose-go goes on after invalid text, and reports both
+	case required && !invalid: // compose-go continues after invalid text, and reports both
 		if !errors.Is(err, ErrUnset) {
 			t.Fatalf("Expand(%q) = %q, %v; want %v", text, got, err, wantErr)
 		}
