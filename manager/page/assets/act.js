@@ -1,3 +1,4 @@
+// @ts-nocheck
 // A button that runs a CLI command, with a confirmation dialog if it stops containers. showCommand
 // displays the command next to the button, because a tooltip requires a mouse.
 import { html, useEffect, useRef, useState } from "./view.js";

@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The stack actions menu. Each action is shown with its CLI equivalent.
 import { html, useEffect, useRef, useState } from "./view.js";
 import { live } from "./live.js";

@@ -1,3 +1,4 @@
+// @ts-nocheck
 // Builds and their output, like `gitswarm logs --build`.
 import { html, StatusBadge, useTick } from "./view.js";
 import { live } from "./live.js";

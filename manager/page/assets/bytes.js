@@ -1,3 +1,4 @@
+// @ts-nocheck
 // bytes formats a byte count like the CLI: 12.5MiB.
 export function bytes(count = 0) {
   const units = ["B", "KiB", "MiB", "GiB", "TiB"];

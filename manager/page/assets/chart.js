@@ -1,8 +1,9 @@
+// @ts-nocheck
 // A time series chart. Its legend shows the newest values, or those under the pointer.
 import { html, useEffect, useRef, useState } from "./view.js";
 import { formatTime } from "./time.js";
 import { loadStyle } from "./lazy.js";
-import UPlot from "./vendor/uplot.mjs";
+import UPlot from "uplot";
 
 await loadStyle("vendor/uplot.css");
 

@@ -1,3 +1,4 @@
+// @ts-nocheck
 // Maps CLI commands to API requests (actions) and to the pages that show their output (links). Every
 // action in the UI corresponds to a CLI command. An older daemon suggests commands by their released names.
 const stack = (name, verb, body) => ["POST", `v1/stacks/${encodeURIComponent(name)}/${verb}`, body];

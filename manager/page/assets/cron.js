@@ -1,3 +1,4 @@
+// @ts-nocheck
 // Cron jobs, their runs and the output of each run.
 import { html, StatusBadge, useState, useTick } from "./view.js";
 import { live } from "./live.js";

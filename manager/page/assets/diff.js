@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The per-key diff of a rollout, like `gitswarm stack history --diff`.
 import { html, ErrorMessage } from "./view.js";
 import { shortRevision } from "./time.js";

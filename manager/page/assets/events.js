@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The event list, like `gitswarm events`, newest first.
 import { html, ErrorMessage, useEffect, useState } from "./view.js";
 import { ago, formatTime, formatDateTime, now } from "./time.js";

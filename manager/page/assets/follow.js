@@ -1,3 +1,4 @@
+// @ts-nocheck
 // Follows streaming responses and reconnects after a manager restart or leader change. Hidden tabs
 // disconnect, because browsers limit the number of connections per server.
 import { streamLines } from "./ask.js";

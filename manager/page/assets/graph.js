@@ -1,3 +1,4 @@
+// @ts-nocheck
 // A stack's resource graph, from left to right: routes and ports, services, their dependencies, volumes.
 import { html, Icon, StatusBadge, toneOf, useState } from "./view.js";
 

@@ -1,3 +1,4 @@
+// @ts-nocheck
 // Newer versions of the running images, like `gitswarm image outdated`.
 import { html, StatusBadge, useState } from "./view.js";
 import { getJSON } from "./ask.js";

@@ -1,3 +1,4 @@
+// @ts-nocheck
 // A stack's keys in the key-value store, like `gitswarm kv ls` and `kv get`. A value is fetched only on
 // request, because each read is an audit event.
 import { html, ErrorMessage, useEffect, useRef, useState } from "./view.js";

@@ -1,3 +1,4 @@
+// @ts-nocheck
 // Loads the components that pages.js registers.
 import { html, useEffect, useState } from "./view.js";
 

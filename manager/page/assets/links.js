@@ -1,3 +1,4 @@
+// @ts-nocheck
 // Links to a stack's sites, and to its commits and pull requests on the forge.
 import { html } from "./view.js";
 import { live } from "./live.js";

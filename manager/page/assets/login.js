@@ -1,3 +1,4 @@
+// @ts-nocheck
 // Login with a user token or through an OIDC provider.
 import { html, ErrorMessage, useEffect, useState } from "./view.js";
 import { mutate, getJSON } from "./ask.js";

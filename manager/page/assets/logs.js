@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The log viewer, with a time range, a search that runs on the nodes, pause and filtering by replica.
 import { html, memo, ErrorMessage, useEffect, useLayoutEffect, useRef, useState } from "./view.js";
 import { formatTime, formatDateTime, now } from "./time.js";

@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The list of nodes, and the page of one node with its usage and its tasks as in `gitswarm node ps`.
 import { html, ErrorMessage, StatusBadge } from "./view.js";
 import { live } from "./live.js";

@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The node grid, with each node's usage and tasks.
 import { html, memo, StatusBadge, useEffect, useState } from "./view.js";
 import { live, tasksOf } from "./live.js";

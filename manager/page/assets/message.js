@@ -1,3 +1,4 @@
+// @ts-nocheck
 // A task's message, which can hold a whole traceback.
 import { html, summarize } from "./view.js";
 

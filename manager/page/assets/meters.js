@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The CPU, memory and disk meters of the node cards. They are loaded after the cards are shown.
 import { html, useEffect } from "./view.js";
 import { usePolling } from "./answer.js";

@@ -1,3 +1,4 @@
+// @ts-nocheck
 // Single sign-on for previews: a preview's reverse proxy sends visitors here, and they return with a ticket.
 import { html, ErrorMessage, useEffect, useState } from "./view.js";
 import { mutate, withQuery } from "./ask.js";

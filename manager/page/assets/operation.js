@@ -1,3 +1,4 @@
+// @ts-nocheck
 // A button whose request depends on what the cluster says it would do, such as a failover.
 import { html, ErrorMessage, useEffect, useRef, useState } from "./view.js";
 import { live } from "./live.js";

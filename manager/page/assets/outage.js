@@ -1,3 +1,4 @@
+// @ts-nocheck
 // What the failure of a node would do, like `gitswarm plan --without`.
 import { html, Command, ErrorMessage, StatusBadge } from "./view.js";
 import { usePolling } from "./answer.js";

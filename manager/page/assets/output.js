@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The output of one build or task, from its start.
 import { html, ErrorMessage, useEffect, useState } from "./view.js";
 import { streamLines } from "./ask.js";

@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The first page: problems, stacks and nodes.
 import { html } from "./view.js";
 import { live } from "./live.js";

@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The app shell and hash router. It re-renders whenever the cluster state changes.
 import { render } from "preact";
 import { html, Icon, useEffect, useLayoutEffect, useRef, useState, useTick } from "./view.js";

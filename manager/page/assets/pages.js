@@ -1,3 +1,4 @@
+// @ts-nocheck
 // Pages and stack tabs. Each is loaded on first use, after its style.
 const style = "list-page.css";
 

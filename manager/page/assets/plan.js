@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The steps that a commit would cause, like `gitswarm plan`.
 import { html, ErrorMessage, useEffect, useState } from "./view.js";
 import { live } from "./live.js";

@@ -1,3 +1,4 @@
+// @ts-nocheck
 // Pull request previews, like `gitswarm preview ls`.
 import { html, ErrorMessage, StatusBadge } from "./view.js";
 import { now, formatDuration } from "./time.js";

@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The cluster's problems, with consequences under their cause. Nothing here depends on a problem's code.
 import { html, Command, StatusBadge, summarize, useState } from "./view.js";
 import { live } from "./live.js";

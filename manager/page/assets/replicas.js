@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The replicas of each service and their progress during a rolling update.
 import { html, ErrorMessage, useState, useTick, StatusBadge } from "./view.js";
 import { now, shortRevision, formatDuration } from "./time.js";

@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The first tab of a stack: its resource graph and its replicas.
 import { html, ErrorMessage } from "./view.js";
 import { live } from "./live.js";

@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The author and progress of the current rollout.
 import { html, useTick } from "./view.js";
 import { shortRevision, formatDuration } from "./time.js";

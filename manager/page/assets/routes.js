@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The Domains page: HTTP routes and TLS certificates.
 import { html, ErrorMessage, StatusBadge } from "./view.js";
 import { now, formatDuration } from "./time.js";

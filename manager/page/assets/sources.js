@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The repositories that the cluster follows, like `gitswarm source ls`, and their pending approvals.
 import { html, StatusBadge, useTick } from "./view.js";
 import { live } from "./live.js";

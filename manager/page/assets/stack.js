@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The stack detail page: status, replicas, logs and history.
 import { html, StatusBadge } from "./view.js";
 import { live } from "./live.js";

@@ -1,3 +1,4 @@
+// @ts-nocheck
 // One stack table per environment, with unhealthy and unsynced stacks first.
 import { html, memo, useState, StatusBadge } from "./view.js";
 import { live } from "./live.js";

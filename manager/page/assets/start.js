@@ -1,3 +1,4 @@
+// @ts-nocheck
 // Loads the app and reloads the page if a module fails to download, as can happen during a network change
 // or a manager restart. After maxAttempts it displays the error.
 const maxAttempts = 5;

@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The task table, like `gitswarm ps`.
 import { html, StatusBadge } from "./view.js";
 import { Message } from "./message.js";

@@ -1,6 +1,7 @@
+// @ts-nocheck
 // Connects xterm.js to a process over a WebSocket. Package frames defines the protocol.
-import { Terminal } from "./vendor/xterm.mjs";
-import { FitAddon } from "./vendor/xterm-fit.mjs";
+import { Terminal } from "@xterm/xterm";
+import { FitAddon } from "@xterm/addon-fit";
 import { APIError, getJSON, withQuery } from "./ask.js";
 import { loadStyle } from "./lazy.js";
 

@@ -1,3 +1,4 @@
+// @ts-nocheck
 // A terminal in a running container, like `gitswarm exec`.
 import { html, ErrorMessage, useEffect, useRef, useState } from "./view.js";
 import { canOperate } from "./operation.js";

@@ -1,3 +1,4 @@
+// @ts-nocheck
 // Formats times like the CLI. Relative times use the cluster's clock, because the browser's may be skewed.
 let clockOffset = 0; // milliseconds
 

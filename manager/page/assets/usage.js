@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The Metrics tab: the HTTP requests and resource usage of each service.
 import { html, ErrorMessage } from "./view.js";
 import { usePolling } from "./answer.js";

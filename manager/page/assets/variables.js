@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The names of stored variables, secrets and configs, like `gitswarm var ls` and `secret ls`. Values
 // can be set, but only exposed ones are shown.
 import { html, ErrorMessage, StatusBadge, useState } from "./view.js";

@@ -1,3 +1,4 @@
+// @ts-nocheck
 // Shared components and hooks. Strings are always rendered as text; no module interprets them as HTML.
 import { h, Component } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";

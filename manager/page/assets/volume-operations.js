@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The operations on a volume. Those that lose data say which data before they run.
 import { html } from "./view.js";
 import { mutate } from "./ask.js";

@@ -1,3 +1,4 @@
+// @ts-nocheck
 // Volumes, their backups and standby copies, and the recovery of a volume whose node is down.
 import { html, Command, ErrorMessage, StatusBadge } from "./view.js";
 import { live } from "./live.js";

@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The Volumes tab of a stack. Unlike the Volumes page, it needs no cluster-wide access.
 import { html, StatusBadge } from "./view.js";
 import { age, detail, linkTo, Table, useResource } from "./list-page.js";
