@@ -48,10 +48,10 @@ CORE_E2E := StackGoesBackAsAWhole|StartFirstNeverHasFewer|AnotherManagerLeads|Ta
 NIGHTLY_E2E := SoakNoElection|SoakKilledManagers|PreviewsLeaveNothing|BadClientsDoNot|RealFilesRun|RealApplicationLoses|PopularAppLayouts|ObservabilityExample|ClockExample|GRPCInterop|CrashesAreReported|UpgradeReplacesEveryDaemon|DisasterRecoveryCommands|InstallationCommandsWork|KeyValueStoreOnACluster|GuestbookExample|WebsiteExample|DaemonOfAnotherBuild|VolumeMoveKeepsEveryRow|MountThatIsTooLargeToUpload|RolloutsEndAsTheyWouldHave|LiveDatabaseBackupRestores|HTTPPortStaysWithCurrentOwner|RouterUsesPortOfEachRevision|OneManagersStateIsEnough|CronJobRunsOnSchedule|ColdStartWithExpiredCerts|PreStartAfterAndWindowsOrder|PreviewURLShowsWhyNothingServes|ADatabaseKeepsItsRowsAndBackups|RestoreReplacesAnInterruptedImport|AnOldLineIsFound|RolloutsAreJudgedByRequests|NodeLostDuringAFileBackup|ASyncAvoidsTheManager
 # The packages in which goroutines share the most state.
 CONCURRENT := ./internal/util/h2 ./internal/supervisor ./internal/wire
-TAGS := applications,browser,builds,clustered,data,docker,h2spec,packages,upgrades,vm,workflows
+TAGS := applications,browser,builds,clustered,data,docker,h2spec,packages,typecheck,upgrades,vm,workflows
 
 # The groups of make ci and make nightly. Each is a job in .github/workflows.
-CI_static := verify lint-scripts docs test-cross lint
+CI_static := verify lint-scripts test-types docs test-cross lint
 CI_unit := test test-tools race-short
 CI_e2e := test-e2e-rest test-kernel test-builder test-upgrade-short test-page-short test-costs demo
 CI_model := test-sim test-operations-short test-differential test-chaos-short
@@ -60,7 +60,7 @@ CI_model := test-sim test-operations-short test-differential test-chaos-short
 # test and test-e2e-rest because they need every core. The static checks use the time in which the daemons
 # wait, the heavy ones at the lowest priority.
 CI_ALONE := verify test test-e2e-rest
-CI_DAEMONS := test-costs test-operations-short + test-upgrade-short test-chaos-short demo + lint test-cross lint-scripts docs
+CI_DAEMONS := test-costs test-operations-short + test-upgrade-short test-chaos-short demo + lint test-cross lint-scripts test-types docs
 CI_LONG := test-kernel + test-page-short
 CI_SHORT := $(filter-out $(CI_ALONE) $(CI_DAEMONS) $(CI_LONG),$(CI_static) $(CI_unit) $(CI_e2e) $(CI_model))
 CI_all := $(CI_ALONE) '$(CI_DAEMONS)' '$(CI_LONG) + $(CI_SHORT)'
@@ -218,6 +218,13 @@ lint-scripts: ## run shellcheck on the scripts, oxlint on the web UI and actionl
 	npx --yes oxlint@1.101.0 --deny-warnings --ignore-pattern '**/vendor/**' manager/page/assets
 	@scripts/conda-tools actionlint=actionlint=1.7.12
 	actionlint
+
+# The libraries are installed for their types, in the versions that the web UI vendors.
+.PHONY: test-types
+test-types: ## check the web UI with tsc --checkJs, against types from the OpenAPI document
+	@npm install --silent --prefer-offline --ignore-scripts --no-audit --save-exact --prefix bin/typecheck \
+		typescript@7.1.2 $$(awk '$$1 == "fetch" { print $$2 "@" $$3 }' scripts/page-libraries)
+	@$(TEST) -v -tags typecheck ./test/typecheck
 
 .PHONY: docs
 docs: ## the manual as a static site with search, in site/

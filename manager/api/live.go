@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"net/http"
+	"reflect"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -23,6 +24,7 @@ func (s *Server) liveRoute(to router) {
 	op := reading("live", "/v1/live", "Stream the web UI's state and its updates as server-sent events")
 	op.Responses = map[string]*huma.Response{"200": {Description: "events", Content: map[string]*huma.MediaType{"text/event-stream": {}}}}
 	to.OpenAPI().AddOperation(&op)
+	to.OpenAPI().Components.Schemas.Schema(reflect.TypeFor[page.Viewer](), true, "") // the data of the event "hello"
 	pages := &page.Live{}
 	s.mux.HandleFunc("GET "+op.Path, func(w http.ResponseWriter, r *http.Request) {
 		changes, caller := s.Changes(), access.CallerOf(r.Context())

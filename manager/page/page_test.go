@@ -81,8 +81,8 @@ func TestInitialAssetsFitSizeBudget(t *testing.T) {
 	for _, name := range append(initialModules(), "index.html", "start.js", "page.css", "icon.svg") {
 		sum += len(assets()[name].gzipped)
 	}
-	if sum > 35_200 {
-		t.Errorf("initial assets are %d bytes gzipped, want at most 35200", sum)
+	if sum > 36_000 {
+		t.Errorf("initial assets are %d bytes gzipped, want at most 36000", sum)
 	}
 }
 

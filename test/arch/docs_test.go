@@ -20,7 +20,7 @@ func pages(t *testing.T) (all []page) {
 	t.Helper()
 	root := os.DirFS(filepath.Join("..", ".."))
 	err := fs.WalkDir(root, ".", func(name string, entry fs.DirEntry, err error) error {
-		if err == nil && entry.IsDir() && (entry.Name() == ".git" || entry.Name() == "testdata") {
+		if err == nil && entry.IsDir() && (entry.Name() == ".git" || entry.Name() == "testdata" || name == "bin") {
 			return fs.SkipDir
 		}
 		if err != nil || !strings.HasSuffix(name, ".md") {

@@ -7,19 +7,6 @@ import { Entry } from "./history.js";
 import { Commit } from "./links.js";
 import { linkTo, ListPage } from "./list-page.js";
 
-/**
- * @typedef {object} Change The response of GET /v1/changes/{id}.
- * @property {string} kind
- * @property {string} outcome
- * @property {string} began
- * @property {string} [by]
- * @property {string} [summary]
- * @property {string} [source]
- * @property {string} [revision]
- * @property {string} [refusal]
- * @property {import("./history.js").HistoryEntry[]} stacks
- */
-
 /** @param {{ names: string[] }} props */
 export function ChangePage({ names: [id] }) {
   const [change, problem] = usePolling(`v1/changes/${encodeURIComponent(id)}`, 2);
@@ -29,7 +16,7 @@ export function ChangePage({ names: [id] }) {
   <//>`;
 }
 
-/** @param {{ change: Change }} props */
+/** @param {{ change: API.ChangeRecord }} props */
 function Details({ change }) {
   const { source, revision } = change;
   return html`<dl class="facts">
@@ -40,8 +27,8 @@ function Details({ change }) {
       <div><dt>Began</dt><dd>${formatDateTime(change.began)}</dd></div>
     </dl>
     ${change.refusal && html`<p class="bad">${change.refusal}</p>`}
-    ${change.stacks.length === 0 && html`<p class="muted">No stack was changed.</p>`}
-    ${change.stacks.map((entry) => {
+    ${!change.stacks?.length && html`<p class="muted">No stack was changed.</p>`}
+    ${change.stacks?.map((entry) => {
       const name = entry.stack, stack = live.stacks.get(name);
       return html`<section key=${name}>
         <h2>${stack ? html`<a href=${linkTo("stacks", name)}>${name}</a>` : name}</h2>

@@ -8,38 +8,14 @@ import { Diff } from "./diff.js";
 import { Events } from "./events.js";
 import { attribution } from "./stacks.js";
 
-/**
- * @typedef {object} HistoryEntry What one change did to one stack.
- * @property {number} id The rollout, or 0 if the change started none.
- * @property {string} stack
- * @property {string} revision
- * @property {string} phase
- * @property {string} outcome
- * @property {"available" | "current" | "expired" | "undeployed"} rollback
- * @property {string} began
- * @property {string} [over]
- * @property {string} [change] Absent for a rollout that has no record.
- * @property {string} [kind]
- * @property {string} [by]
- * @property {string} [summary]
- * @property {string} [subject]
- * @property {string} [why]
- * @property {string} [evidence]
- * @property {boolean} [removes]
- * @property {string} [supersededBy]
- * @property {string} [plan]
- * @property {string} [approvedBy]
- * @property {string[]} [risks]
- * @property {{ task: string, step: string, hostname: string, message: string, output?: string, failed?: boolean }[]} [preStart]
- */
-/** @typedef {{ name: string, source?: string }} Stack */
+/** @typedef {Pick<API.Stack, "name" | "source">} Stack */
 
 const pageSize = 50; // the API's default
 
-/** @param {HistoryEntry} entry */
+/** @param {API.HistoryEntry} entry */
 const nameOf = (entry) => entry.change ?? `r-${entry.id}`;
 
-/** @param {HistoryEntry} entry */
+/** @param {API.HistoryEntry} entry */
 const describe = ({ kind, by, summary }) => `${kind}${by ? ` by ${by}` : ""}${summary ? `: ${summary}` : ""}`;
 
 /** @param {string} id */
@@ -52,7 +28,7 @@ const note = (text) => html`<br /><span class="muted">${text}</span>`;
 export function History({ stack, changed }) {
   const [before, setBefore] = useState("");
   const [entries, problem] = useQuery(`v1/stacks/${encodeURIComponent(stack.name)}/history`, { before }, changed);
-  const oldest = entries?.length === pageSize && entries.at(-1).change;
+  const oldest = entries?.length === pageSize && entries.at(-1)?.change;
   return html`
     <section aria-labelledby="history"><h2 id="history">History</h2>
       ${problem && html`<${ErrorMessage} problem=${problem} />`}
@@ -64,7 +40,7 @@ export function History({ stack, changed }) {
     <${Events} stack=${stack.name} />`;
 }
 
-/** @param {{ stack: Stack, entry: HistoryEntry }} props */
+/** @param {{ stack: Stack, entry: API.HistoryEntry }} props */
 export function Entry({ stack, entry }) {
   const [open, setOpen] = useState(false);
   const revision = shortRevision(entry.revision), at = entry.over ?? entry.began;

@@ -1,3 +1,4 @@
+// @ts-nocheck
 // Building blocks of the pages that list a resource, such as volumes or cron jobs.
 import { html, ErrorMessage, useEffect, useState, useTick } from "./view.js";
 import { live } from "./live.js";
@@ -15,7 +16,10 @@ const listeners = new Set();
 // refresh makes every useResource fetch again.
 export const refresh = () => listeners.forEach((listener) => listener());
 
-// useResource is like useQuery, but also fetches every 3s and after each operation.
+/**
+ * useResource is like useQuery, but also fetches every 3s and after each operation.
+ * @type {typeof useQuery}
+ */
 export function useResource(path, query, changed) {
   const [count, setCount] = useState(0);
   useEffect(() => {

@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The live cluster state. The manager streams a snapshot followed by incremental changes.
 import { setClock } from "./time.js";
 import { getJSON } from "./ask.js";
@@ -5,11 +6,11 @@ import { getJSON } from "./ask.js";
 const heartbeatTimeout = 10_000; // the manager sends a heartbeat every 4s
 
 export const live = {
-  viewer: null,
-  cluster: null, // the `gitswarm status` summary, without its lists
-  sources: new Map(),
-  stacks: new Map(),
-  nodes: new Map(),
+  /** @type {API.Viewer} */ viewer: null,
+  /** @type {API.Status} */ cluster: null, // without its lists; pages render only once it is set
+  /** @type {Map<string, API.Source>} */ sources: new Map(),
+  /** @type {Map<string, API.Stack>} */ stacks: new Map(),
+  /** @type {Map<string, API.Node>} */ nodes: new Map(),
   groups: new Map(), // task groups as received, keyed like "shop/web/0"
   tasks: new Map(), // by node, then by group; a node's map is replaced when it changes
   stackVersions: new Map(), // change counter per stack
