@@ -1,5 +1,5 @@
 // Package accesslog stores the router's HTTP access log on the local disk, in one directory per
-// service, and reads it back. It does not compute metrics or query other nodes.
+// service, and reads it back, also as a summary by path. It does not query other nodes.
 package accesslog
 
 import (
@@ -49,8 +49,13 @@ type Log struct {
 // serviceLog is the open log of one service.
 type serviceLog struct {
 	*tasklog.Writer
-	last time.Time // timestamp of the last line written
+	dir     string
+	last    time.Time // timestamp of the last line written
+	current summary
 }
+
+// close saves the current summary and closes the log.
+func (f *serviceLog) close() error { return errors.Join(f.saveSummary(), f.Close()) }
 
 // New returns a Log stored in dir. The directory is created on the first write.
 func New(dir string, log *slog.Logger) *Log {
@@ -108,6 +113,9 @@ func (l *Log) add(records []router.AccessRecord, lost int) error {
 			continue
 		}
 		f.last = f.Add(lines)
+		if subdir != unroutedDir {
+			lastErr = cmp.Or(f.summarize(lines), lastErr)
+		}
 	}
 	close(l.changed)
 	l.changed = make(chan struct{})
@@ -121,11 +129,12 @@ func (l *Log) writerFor(subdir string) (*serviceLog, error) {
 	if !filepath.IsLocal(subdir) {
 		return nil, fmt.Errorf("invalid service name %q", subdir)
 	}
-	w, err := tasklog.Create(filepath.Join(l.dir, subdir), tasklog.Options{Size: maxFileSize, Files: maxFiles})
+	dir := filepath.Join(l.dir, subdir)
+	w, err := tasklog.Create(dir, tasklog.Options{Size: maxFileSize, Files: maxFiles})
 	if err != nil {
 		return nil, err
 	}
-	l.open[subdir] = &serviceLog{Writer: w}
+	l.open[subdir] = &serviceLog{Writer: w, dir: dir}
 	return l.open[subdir], nil
 }
 
@@ -138,13 +147,13 @@ func subdirFor(service swarm.ServiceID) string {
 func (l *Log) prune(now time.Time) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	var errs error
 	for subdir, f := range l.open {
 		if now.Sub(f.last) > pruneInterval {
-			_ = f.Close()
+			errs = errors.Join(errs, f.close())
 			delete(l.open, subdir)
 		}
 	}
-	var errs error
 	for _, subdir := range l.subdirs("") {
 		if l.open[subdir] == nil && now.Sub(lastModified(filepath.Join(l.dir, subdir))) > retention {
 			errs = errors.Join(errs, os.RemoveAll(filepath.Join(l.dir, subdir)))
@@ -193,7 +202,9 @@ func (l *Log) close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, f := range l.open {
-		_ = f.Close()
+		if err := f.close(); err != nil {
+			l.log.Warn("failed to write access log", "err", err)
+		}
 	}
 	clear(l.open)
 }
