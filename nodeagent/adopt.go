@@ -3,6 +3,7 @@ package nodeagent
 import (
 	"context"
 	"fmt"
+	"maps"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
@@ -28,15 +29,22 @@ func (a *Agent) adopt(ctx context.Context) error {
 	if err != nil {
 		a.log.Error("failed to read saved assignment; waiting for a manager to resend it", "err", err)
 	}
-	a.held = held
 	a.saves.saved = held.Index
 
 	kept, err := a.keep.tasks()
 	if err != nil {
 		a.log.Error("failed to read some saved tasks", "err", err)
 	}
+	// The daemon already reads the agent, for usage samples and metrics, so workers are restored before they are shared.
+	workers := make(map[swarm.TaskID]*worker)
+	adopted := func(id swarm.TaskID) *worker {
+		if workers[id] == nil {
+			workers[id] = newWorker(a, id)
+		}
+		return workers[id]
+	}
 	for _, k := range kept {
-		a.adopted(k.Task.ID).restore(k)
+		adopted(k.Task.ID).restore(k)
 	}
 	found, err := a.config.Runtime.List(ctx)
 	if err != nil {
@@ -44,13 +52,18 @@ func (a *Agent) adopt(ctx context.Context) error {
 	}
 	fenced, pids := make(map[swarm.TaskID]bool), make(map[swarm.TaskID]int)
 	for _, f := range found {
-		a.adopted(f.ID).find(f)
+		adopted(f.ID).find(f)
 		fenced[f.ID], pids[f.ID] = f.Exit != nil && f.Exit.Fenced, f.Pid
 	}
-	for i := range held.Assignment.Tasks {
-		task := held.Assignment.Tasks[i]
-		w := a.adopted(task.ID)
-		w.assign(task, networksOf(held.Assignment, task.Addresses))
+	for _, task := range held.Assignment.Tasks {
+		adopted(task.ID).assign(task, networksOf(held.Assignment, task.Addresses))
+	}
+	a.mu.Lock()
+	a.held, a.workers = held, maps.Clone(workers)
+	a.mu.Unlock()
+
+	for _, task := range held.Assignment.Tasks {
+		w := workers[task.ID]
 		interrupted := w.seen.Recovering && (w.seen.Container == converge.Absent || w.seen.Lost)
 		if a.config.Rebooted || fenced[task.ID] || interrupted { // the latter: the daemon restarted before it had revived the task
 			w.revive()
@@ -99,15 +112,6 @@ func (a *Agent) goOnAlone(ctx context.Context) error {
 		w.mu.Unlock()
 	}
 	return nil
-}
-
-func (a *Agent) adopted(id swarm.TaskID) *worker {
-	w := a.workers[id]
-	if w == nil {
-		w = newWorker(a, id)
-		a.workers[id] = w
-	}
-	return w
 }
 
 // restore makes a worker know what an earlier one knew.

@@ -2,6 +2,7 @@ package nodeagent
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -234,5 +235,39 @@ func TestTheSecretPartOfARouteIsInMemoryAlone(t *testing.T) {
 		if got := shown.last.Load().Routes[0].Route; got.Closed == "" {
 			t.Errorf("without its secret part, the router has %+v", got)
 		}
+	})
+}
+
+// listHook runs a function while the agent lists containers, in the middle of its adoption.
+type listHook struct {
+	*agenttest.Runtime
+	hook func()
+}
+
+func (r listHook) List(ctx context.Context) ([]runtime.Observed, error) {
+	r.hook()
+	return r.Runtime.List(ctx)
+}
+
+// The daemon samples usage from its start. A map of workers that adoption still writes would crash it.
+func TestWorkersAreSharedOnlyOnceTheyAreRestored(t *testing.T) {
+	bubble(t, func(n *node) {
+		n.manager.assign(one(web, n.manager.spec(swarm.TaskSpec{}), swarm.DesiredRun))
+		time.Sleep(time.Second)
+		n.stop()
+
+		var agent *Agent
+		agent = New(Config{Node: "n1", Dir: n.dir, Network: n.network, Runtime: listHook{n.runtime, func() {
+			if shared := agent.everyone(); len(shared) > 0 {
+				t.Errorf("%d workers are shared during the adoption", len(shared))
+			}
+		}}})
+		if err := agent.adopt(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if shared := agent.everyone(); len(shared) != 1 || shared[0].want == nil {
+			t.Errorf("workers = %v, want the assigned task's", shared)
+		}
+		n.start()
 	})
 }
