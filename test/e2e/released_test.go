@@ -289,9 +289,14 @@ func (r *released) expectContainers() {
 	if len(r.logs) != volumes {
 		r.t.Fatalf("the archive has data in %v, want %d volumes", slices.Sorted(maps.Keys(r.logs)), volumes)
 	}
-	must(r.t, lab.Poll(r.t.Context(), releasedTimeout, fmt.Sprint(containers, " containers run again"), func() bool {
+	err := lab.Poll(r.t.Context(), releasedTimeout, fmt.Sprint(containers, " containers run again"), func() bool {
 		return len(r.containers()) == containers
-	}))
+	})
+	if err != nil {
+		status, _ := r.Run(r.t.Context(), "status")
+		tasks, _ := r.Run(r.t.Context(), "ps")
+		r.t.Fatalf("%v: found %v\n%s\n%s", err, r.containers(), status, tasks)
+	}
 	for volume, old := range r.logs {
 		r.expectAppended(volume, old, startupOutput[volume])
 	}
