@@ -19,6 +19,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/floatingip"
 	"github.com/gitswarm/gitswarm/internal/security/identity"
 	"github.com/gitswarm/gitswarm/internal/usage"
+	"github.com/gitswarm/gitswarm/internal/usage/archive"
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/nodeagent"
@@ -135,7 +136,7 @@ func (d *daemon) runAgent(ctx context.Context, now membership) error {
 	defer d.containers.Store(nil)
 	requests := accesslog.New(d.config.accessDir(), d.config.Log)
 	builder := nodeagent.NewBuilder(containers, links, d.config.Log)
-	history := &usage.Recorder{Bounds: router.Bounds()}
+	history := &usage.Recorder{Archive: archive.New(d.config.usageDir(), d.config.Log)}
 	luck := rand.Float64() // once: RenewAt is asked again and again
 	resources := &pressure.Monitor{Dir: d.config.DataDir}
 	agent := nodeagent.New(nodeagent.Config{

@@ -90,7 +90,7 @@ func (c Config) forget() error {
 		return fmt.Errorf("remove cluster state: %w", err)
 	}
 	errs := []error{c.endRehearsal(), c.removeManager(), crash.In(c.DataDir).Clear()}
-	for _, path := range []string{c.identityDir(), c.placeFile(), filepath.Join(c.DataDir, "agent"), c.accessDir(), filepath.Join(c.DataDir, "logs"), filepath.Join(c.DataDir, "node"), c.requestFile(), c.removedFile(), c.floatingIPKeyFile()} {
+	for _, path := range []string{c.identityDir(), c.placeFile(), filepath.Join(c.DataDir, "agent"), c.accessDir(), c.usageDir(), filepath.Join(c.DataDir, "logs"), filepath.Join(c.DataDir, "node"), c.requestFile(), c.removedFile(), c.floatingIPKeyFile()} {
 		errs = append(errs, removeAll(path))
 	}
 	if err := errors.Join(errs...); err != nil {

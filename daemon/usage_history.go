@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"time"
 
 	"github.com/prometheus/procfs"
@@ -15,17 +16,20 @@ import (
 	"github.com/gitswarm/gitswarm/nodeagent/router"
 )
 
+func (c Config) usageDir() string { return filepath.Join(c.DataDir, "usage") }
+
 // recordUsage adds a reading to history at each multiple of usage.Interval until ctx is done.
 func (d *daemon) recordUsage(ctx context.Context, history *usage.Recorder, agent *nodeagent.Agent, routes *router.Client) error {
 	for {
-		host, hostErr := hostUsage(d.config.DataDir)
-		tasks, tasksErr := taskUsage(ctx, agent)
-		requests, routesErr := routeUsage(routes)
-		if err := errors.Join(hostErr, tasksErr, routesErr); err != nil {
+		reading := nodeagent.ReadUsage(ctx, agent)
+		var hostErr, routesErr error
+		reading.Host, hostErr = hostUsage(d.config.DataDir)
+		reading.Routes, routesErr = routeUsage(routes)
+		if err := errors.Join(hostErr, routesErr); err != nil {
 			d.config.Log.Debug("usage sample is incomplete", "err", err)
 		}
+		history.Add(reading)
 		now := time.Now()
-		history.Add(usage.Reading{At: now, Host: host, Tasks: tasks, Routes: requests})
 		next := now.Add(usage.Interval + time.Second).Truncate(usage.Interval) // at least a second away
 		if sleep.For(ctx, next.Sub(now)) != nil {
 			return nil
@@ -56,23 +60,14 @@ func hostUsage(dataDir string) (usage.Host, error) {
 	return host, nil
 }
 
-func taskUsage(ctx context.Context, agent *nodeagent.Agent) (map[string]usage.Service, error) {
-	replicas, err := nodeagent.Usage(ctx, agent)
-	tasks := make(map[string]usage.Service, len(replicas))
-	for _, r := range replicas {
-		tasks[string(r.Task)] = usage.Service{ID: string(r.Service), CPU: r.CPU, Memory: r.Memory, Received: r.Received, Sent: r.Sent}
-	}
-	return tasks, err
-}
-
-func routeUsage(client *router.Client) (map[string]usage.Service, error) {
+func routeUsage(client *router.Client) (map[string]usage.Route, error) {
 	metrics, err := readRouteMetrics(client.Counts)
 	if err != nil {
 		return nil, err
 	}
-	routes := make(map[string]usage.Service, len(metrics))
+	routes := make(map[string]usage.Route, len(metrics))
 	for _, route := range metrics {
-		counts := usage.Service{ID: string(route.Service), Durations: route.Durations}
+		counts := usage.Route{Service: usage.Service{ID: string(route.Service), Durations: route.Durations}, Duration: route.Duration}
 		for class, count := range route.Codes {
 			counts.Requests += count
 			if class == 5 {

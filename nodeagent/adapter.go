@@ -24,6 +24,7 @@ var (
 		volumeStore
 		volumeCopies
 		asideReader
+		usageMeter
 		imageStore
 		blobStore
 		leaseEnforcer
@@ -46,6 +47,7 @@ type extendedRuntime struct {
 	blobs  blobStore
 	leases leaseEnforcer
 	aside  asideReader
+	meter  usageMeter
 }
 
 func extendRuntime(r Runtime) extendedRuntime {
@@ -53,7 +55,7 @@ func extendRuntime(r Runtime) extendedRuntime {
 	return extendedRuntime{
 		extend[containerExtras](r, m), extend[directoryStore](r, m), extend[containerHost](r, m), extend[volumeStore](r, m),
 		extend[volumeCopies](r, nil), extend[imageStore](r, nil), extend[blobStore](r, nil), extend[leaseEnforcer](r, nil),
-		extend[asideReader](r, nil),
+		extend[asideReader](r, nil), extend[usageMeter](r, nil),
 	}
 }
 

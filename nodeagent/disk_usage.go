@@ -31,6 +31,7 @@ const (
 type diskUsage struct {
 	cache   *datasize.Cache
 	largest atomic.Pointer[swarm.DataSize] // see swarm.NodeHealth; nil for none
+	renewal sizeRenewal
 }
 
 func (a *Agent) newSizeCache() *datasize.Cache {

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/usage"
 	"github.com/gitswarm/gitswarm/nodeagent/internal/imagetransfer"
 	"github.com/gitswarm/gitswarm/nodeagent/internal/volumesync"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime"
@@ -116,6 +117,11 @@ type blobStore interface {
 type leaseEnforcer interface {
 	LeaseClock() time.Duration
 	ExtendLease(id swarm.TaskID, expiry time.Duration) error
+}
+
+// usageMeter reads the counters of a running container, or the final ones of a container that has ended.
+type usageMeter interface {
+	Counters(swarm.TaskID) (usage.Task, bool)
 }
 
 // routerExtras reports what the reverse proxy has bound, counted and understood.

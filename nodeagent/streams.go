@@ -124,11 +124,11 @@ func (a *Agent) handlers() []wire.Handler {
 			trace, err := a.config.Network.Trace(ctx, *request)
 			return &trace, err
 		}),
-		wire.HistoryRPC.Handle(func(_ context.Context, query *usage.Query) (*usage.History, error) {
+		wire.HistoryRPC.Handle(func(ctx context.Context, query *usage.Query) (*usage.History, error) {
 			if a.config.History == nil {
 				return nil, nil
 			}
-			return a.config.History.History(*query), nil
+			return a.config.History.History(ctx, *query)
 		}),
 	}
 }

@@ -178,6 +178,7 @@ func sameStatus(a, b swarm.TaskStatus) bool {
 // report keeps a new state on disk and sends the status. The order matters: a
 // manager never knows more than the agent will after a crash.
 func (w *worker) report(status swarm.TaskStatus) {
+	w.recordFinalUsage(status)
 	w.persist(status)
 	w.agent.outbox.report(w.id, status)
 	if !status.State.Live() {

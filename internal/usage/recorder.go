@@ -1,44 +1,63 @@
 package usage
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"strings"
 	"sync"
-	"time"
 )
 
-// Reading holds a node's cumulative counters at one moment.
-type Reading struct {
-	At     time.Time
-	Host   Host
-	Tasks  map[string]Service // by task ID
-	Routes map[string]Service // by service and route; nil if the reverse proxy did not respond
+// An Archive stores frames for Retention.
+type Archive interface {
+	Append(Frame)
+	Read(context.Context, Range) (*Report, error)
 }
 
 // Recorder turns readings into a bounded history. It is safe for concurrent use.
 type Recorder struct {
-	Bounds []time.Duration // see History.Bounds
+	Archive Archive // optional
 
 	mu      sync.Mutex
 	last    Reading
-	samples []Sample // newest first
+	ended   map[string]Task // since the last reading, by task ID
+	samples []Sample        // newest first
+}
+
+// End adds the final counters of a task to the next reading, which would miss a short task altogether.
+func (r *Recorder) End(id string, task Task) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.ended == nil {
+		r.ended = map[string]Task{}
+	}
+	r.ended[id] = task
 }
 
 // Add records the usage since the previous reading.
 func (r *Recorder) Add(now Reading) {
+	if frame, ok := r.add(now); ok && r.Archive != nil {
+		r.Archive.Append(frame)
+	}
+}
+
+func (r *Recorder) add(now Reading) (Frame, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	last := r.last
 	r.last = now
 	if last.At.IsZero() {
-		return
+		return Frame{}, false
 	}
 	sample := Sample{Elapsed: now.At.Sub(last.At), Host: now.Host, Services: servicesBetween(last, now)}
-	sample.Host.Busy, sample.Host.Idle = max(0, now.Host.Busy-last.Host.Busy), max(0, now.Host.Idle-last.Host.Idle)
+	sample.Host.Busy, sample.Host.Idle = increase(last.Host.Busy, now.Host.Busy), increase(last.Host.Idle, now.Host.Idle)
 	r.samples = slices.Insert(r.samples[:min(len(r.samples), MaxSamples-1)], 0, sample)
+	frame := frameBetween(last, now, r.ended)
+	r.ended = nil
+	return frame, true
 }
 
+// servicesBetween returns the usage of replicas and routes, for the samples in memory.
 func servicesBetween(last, now Reading) []Service {
 	sums := map[string]Service{}
 	for id, task := range now.Tasks {
@@ -46,16 +65,12 @@ func servicesBetween(last, now Reading) []Service {
 		if !known {
 			before = task // its counters may cover much more than this interval
 		}
-		sums[task.ID] = sums[task.ID].plusIncrease(before, task)
+		if !task.Run {
+			sums[task.ID] = sums[task.ID].plusIncrease(before.Service, task.Service)
+		}
 	}
-	for name, route := range now.Routes {
-		before := last.Routes[name]
-		if route.Requests < before.Requests { // the proxy has restarted
-			before = Service{}
-		}
-		if last.Routes != nil && route.Requests > before.Requests {
-			sums[route.ID] = sums[route.ID].plusIncrease(before, route)
-		}
+	for before, route := range activeRoutes(last, now) {
+		sums[route.ID] = sums[route.ID].plusIncrease(before.Service, route.Service)
 	}
 	services := make([]Service, min(len(sums), maxServices))
 	for i, id := range slices.Sorted(maps.Keys(sums))[:len(services)] {
@@ -85,11 +100,19 @@ func (s Service) plusIncrease(before, now Service) Service {
 
 func increase[T int | ~int64 | uint64](before, now T) T { return now - min(before, now) }
 
-// History returns the newest samples that query selects.
-func (r *Recorder) History(query Query) *History {
+// History returns what query selects.
+func (r *Recorder) History(ctx context.Context, query Query) (*History, error) {
+	if query.Range == nil || r.Archive == nil {
+		return r.recent(query), nil
+	}
+	report, err := r.Archive.Read(ctx, *query.Range)
+	return &History{Report: report}, err
+}
+
+func (r *Recorder) recent(query Query) *History {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	history := &History{Bounds: r.Bounds}
+	history := &History{Bounds: Bounds[:]}
 	for _, sample := range r.samples[:min(len(r.samples), max(0, query.Samples))] {
 		selected := Sample{Elapsed: sample.Elapsed}
 		if query.Stack == "" {

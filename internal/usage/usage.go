@@ -1,11 +1,11 @@
-// Package usage keeps a short history of resource usage and HTTP requests for the web UI's charts.
-// Each node records its own history in memory, and a manager merges them on request, so nothing is
-// sent while nobody is looking. The package measures nothing itself and stores nothing on disk.
+// Package usage turns a node's counters into a history of resource usage and HTTP requests. Each node
+// records its own history, and a manager merges them on request, so nothing is sent while nobody is
+// looking. The package measures nothing itself, and leaves the files to package archive.
 package usage
 
 import "time"
 
-// A node keeps MaxSamples samples, taken Interval apart, of at most maxServices services each.
+// A node keeps MaxSamples samples in memory, taken Interval apart, of at most maxServices services each.
 const (
 	Interval    = 15 * time.Second
 	MaxSamples  = 120
@@ -16,6 +16,8 @@ const (
 type Query struct {
 	Stack   string `cbor:"1,keyasint,omitempty"` // whose services to include; empty selects the host instead
 	Samples int    `cbor:"2,keyasint,omitempty"`
+
+	Range *Range `cbor:"3,keyasint,omitempty"` // reads the archive instead; an older build ignores it
 }
 
 // History is a node's response to a Query. Samples carry no timestamps and are matched by position,
@@ -23,6 +25,8 @@ type Query struct {
 type History struct {
 	Samples []Sample        `cbor:"1,keyasint,omitempty"` // newest first
 	Bounds  []time.Duration `cbor:"2,keyasint,omitempty"` // upper bounds of the buckets in Service.Durations
+
+	Report *Report `cbor:"3,keyasint,omitempty"` // the response to Query.Range
 }
 
 // Sample is the usage of one node during one interval.

@@ -12,16 +12,18 @@ var start = time.Unix(1_800_000_000, 0)
 
 // record returns the history of the stack shop after readings that are 10 s apart.
 func record(readings ...Reading) History {
-	recorder := Recorder{Bounds: []time.Duration{100 * time.Millisecond, time.Second}}
+	recorder := Recorder{}
 	for i, reading := range readings {
 		reading.At = start.Add(time.Duration(i) * 10 * time.Second)
 		recorder.Add(reading)
 	}
-	return *recorder.History(Query{Stack: "shop", Samples: math.MaxInt})
+	history := recorder.recent(Query{Stack: "shop", Samples: math.MaxInt})
+	history.Bounds = []time.Duration{100 * time.Millisecond, time.Second}
+	return *history
 }
 
 func requests(fast, slow, failed uint64) Reading {
-	return Reading{Routes: map[string]Service{"web": {ID: "shop/web", Requests: fast + slow, Errors: failed, Durations: []uint64{fast, slow, 0}}}}
+	return Reading{Routes: map[string]Route{"web": {Service: Service{ID: "shop/web", Requests: fast + slow, Errors: failed, Durations: []uint64{fast, slow, 0}}}}}
 }
 
 func TestSeriesSumsNodesFromTheirNewestSample(t *testing.T) {
@@ -49,11 +51,11 @@ func TestProxyOutagesAndRestartsCauseNoSpikes(t *testing.T) {
 
 func TestTaskCountsCPUFromItsSecondReading(t *testing.T) {
 	task := func(cpu time.Duration) Reading {
-		return Reading{Tasks: map[string]Service{"a": {ID: "shop/web", CPU: cpu, Memory: 7}, "b": {ID: "shop-staging/web"}}}
+		return Reading{Tasks: map[string]Task{"a": {Service: Service{ID: "shop/web", CPU: cpu, Memory: 7}}, "b": {Service: Service{ID: "shop-staging/web"}}}}
 	}
 	history := record(Reading{}, task(time.Hour), task(time.Hour+5*time.Second))
 	points := ServiceSeries("shop/web", []History{history}, start)
-	if points[0].CPU != 0 || points[0].Memory != 7 || points[1].CPU != 0.5 {
+	if *points[0].CPU != 0 || *points[0].Memory != 7 || *points[1].CPU != 0.5 {
 		t.Errorf("points = %+v, want 0 and 0.5 cores with 7 bytes", points)
 	}
 	if services := history.Samples[0].Services; len(services) != 1 {
@@ -62,9 +64,9 @@ func TestTaskCountsCPUFromItsSecondReading(t *testing.T) {
 }
 
 func TestHistoryIsBounded(t *testing.T) {
-	reading := Reading{Tasks: map[string]Service{}}
+	reading := Reading{Tasks: map[string]Task{}}
 	for i := range maxServices + 10 {
-		reading.Tasks[fmt.Sprint(i)] = Service{ID: fmt.Sprint("shop/", i)}
+		reading.Tasks[fmt.Sprint(i)] = Task{Service: Service{ID: fmt.Sprint("shop/", i)}}
 	}
 	samples := record(slices.Repeat([]Reading{reading}, MaxSamples+10)...).Samples
 	if len(samples) != MaxSamples || len(samples[0].Services) != maxServices {

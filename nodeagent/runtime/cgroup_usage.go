@@ -9,45 +9,101 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/usage"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// measure reads the usage of a cgroup below the hierarchies in root. It reports false if the cgroup is
-// gone. Every container is measured a few times per minute, so only the necessary files are read.
+const cgroupRoot = "/sys/fs/cgroup"
+
+// cgroupFiles reads the files of one cgroup below the hierarchies in root.
+type cgroupFiles struct {
+	root, path string
+	v2         bool
+}
+
+func (c cgroupFiles) dir(controller string) string {
+	if c.v2 {
+		controller = ""
+	}
+	return filepath.Join(c.root, controller, c.path)
+}
+
+func (c cgroupFiles) read(controller, file string) []string {
+	text, _ := os.ReadFile(filepath.Join(c.dir(controller), controller+"."+file)) // the host may lack the controller
+	return strings.Fields(strings.ReplaceAll(string(text), "=", " "))
+}
+
+// memory returns the bytes in use without the inactive page cache, that cache, and the limit or 0.
+func (c cgroupFiles) memory() (used, cache, limit int64) {
+	usedFile, limitFile, cacheKey := "usage_in_bytes", "limit_in_bytes", "total_inactive_file"
+	if c.v2 {
+		usedFile, limitFile, cacheKey = "current", "max", "inactive_file"
+	}
+	used, limit = firstNumber(c.read("memory", usedFile)), firstNumber(c.read("memory", limitFile))
+	if limit > math.MaxInt64-1<<20 { // version 1 shows no limit as the largest number of whole pages
+		limit = 0
+	}
+	if used == 0 {
+		return residentMemory(c.dir("cpuacct")), 0, limit
+	}
+	cache = sumOf(c.read("memory", "stat"), cacheKey)
+	return max(used-cache, 0), cache, limit
+}
+
+// cpu returns the CPU time. It reports false if the cgroup is gone.
+func (c cgroupFiles) cpu() (used time.Duration, exists bool) {
+	if c.v2 {
+		stat := c.read("cpu", "stat")
+		return time.Duration(sumOf(stat, "usage_usec")) * time.Microsecond, len(stat) > 0
+	}
+	nanoseconds := c.read("cpuacct", "usage")
+	return time.Duration(firstNumber(nanoseconds)), len(nanoseconds) > 0
+}
+
+// measure reads the current usage of a cgroup. It reports false if the cgroup is gone.
 func measure(root, path string, v2 bool) (u swarm.Usage, exists bool) {
-	dir := func(controller string) string {
-		if v2 {
-			controller = ""
-		}
-		return filepath.Join(root, controller, path)
-	}
-	read := func(controller, file string) []string {
-		text, _ := os.ReadFile(filepath.Join(dir(controller), controller+"."+file)) // the host may lack the controller
-		return strings.Fields(strings.ReplaceAll(string(text), "=", " "))
-	}
-	var cpu, disks []string
-	var memory, inactive int64
+	c := cgroupFiles{root, path, v2}
+	u.CPU, exists = c.cpu()
+	u.Memory, _, u.MemoryLimit = c.memory()
+	u.Pids = firstNumber(c.read("pids", "current"))
 	if v2 {
-		cpu, disks = read("cpu", "stat"), read("io", "stat")
-		u.CPU = time.Duration(sumOf(cpu, "usage_usec")) * time.Microsecond
-		memory, u.MemoryLimit = firstNumber(read("memory", "current")), firstNumber(read("memory", "max"))
-		inactive = sumOf(read("memory", "stat"), "inactive_file")
+		disks := c.read("io", "stat")
 		u.Read, u.Written = sumOf(disks, "rbytes"), sumOf(disks, "wbytes")
 	} else {
-		cpu, disks = read("cpuacct", "usage"), read("blkio", "throttle.io_service_bytes")
-		u.CPU = time.Duration(firstNumber(cpu))
-		memory, u.MemoryLimit = firstNumber(read("memory", "usage_in_bytes")), firstNumber(read("memory", "limit_in_bytes"))
-		inactive = sumOf(read("memory", "stat"), "total_inactive_file")
+		disks := c.read("blkio", "throttle.io_service_bytes")
 		u.Read, u.Written = sumOf(disks, "Read"), sumOf(disks, "Write")
 	}
-	if u.Memory = max(memory-inactive, 0); memory == 0 {
-		u.Memory = residentMemory(dir("cpuacct"))
+	return u, exists
+}
+
+// readCounters reads what the usage history records of a cgroup. It reports false if the cgroup is gone.
+// Every container is read a few times per minute, so only the necessary files are.
+func readCounters(root, path string, v2 bool) (t usage.Task, exists bool) {
+	c := cgroupFiles{root, path, v2}
+	peakFile, eventsFile := "max_usage_in_bytes", "oom_control"
+	if v2 {
+		peakFile, eventsFile = "peak", "events" // memory.peak needs Linux 5.19
 	}
-	if u.MemoryLimit > math.MaxInt64-1<<20 { // version 1 shows no limit as the largest number of whole pages
-		u.MemoryLimit = 0
+	t.Memory, t.Cache, t.Limit = c.memory()
+	t.HighWater, t.OOMKills = firstNumber(c.read("memory", peakFile)), sumOf(c.read("memory", eventsFile), "oom_kill")
+	stat := c.read("cpu", "stat")
+	t.Periods, t.Throttled = sumOf(stat, "nr_periods"), sumOf(stat, "nr_throttled")
+	t.CPU, exists = c.cpu() // last, so that a cgroup that goes meanwhile gives no partial result
+	return t, exists
+}
+
+// Counters returns the counters of a running container, or the final ones of a container that has ended.
+func (r *Runtime) Counters(id swarm.TaskID) (usage.Task, bool) {
+	l, err := r.alive(id)
+	if err != nil || l.task == nil {
+		return usage.Task{}, false
 	}
-	u.Pids = firstNumber(read("pids", "current"))
-	return u, len(cpu) > 0
+	if l.over() {
+		return l.final, true
+	}
+	task, exists := readCounters(cgroupRoot, r.cgroup(containerID(id)), unified())
+	task.Received, task.Sent = traffic(int(l.task.Pid()))
+	return task, exists
 }
 
 // firstNumber returns 0 if there is no field, or if it is a word such as "max".

@@ -21,6 +21,7 @@ import (
 	"github.com/moby/sys/signal"
 	specs "github.com/opencontainers/runtime-spec/specs-go"
 
+	"github.com/gitswarm/gitswarm/internal/usage"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime/shim"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -78,6 +79,8 @@ type life struct {
 	silent    bool          // its end is no news; guarded by Runtime.mu
 	starting  sync.Mutex    // held while containerd starts it, which must not meet its deletion
 	probing   probing
+
+	final usage.Task // its counters when it ended; set before ended is closed
 }
 
 // replica is what one container after another stands for.

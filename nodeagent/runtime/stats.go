@@ -25,7 +25,7 @@ func (r *Runtime) Usage(ctx context.Context, ids []swarm.TaskID) ([]swarm.Usage,
 		if err != nil || l.over() || l.task == nil {
 			continue
 		}
-		usage, ok := measure("/sys/fs/cgroup", r.cgroup(containerID(id)), unified())
+		usage, ok := measure(cgroupRoot, r.cgroup(containerID(id)), unified())
 		if !ok {
 			continue // it ended just now
 		}

@@ -67,6 +67,19 @@ func (c *Cache) Sizes(ctx context.Context, items []Item) []Item {
 	return measured
 }
 
+// Known returns the last size of each item that has one, by the item without its size. It measures nothing.
+func (c *Cache) Known() map[swarm.DataSize]int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	sizes := make(map[swarm.DataSize]int64, len(c.entries))
+	for key, e := range c.entries {
+		if e.known {
+			sizes[key] = e.size
+		}
+	}
+	return sizes
+}
+
 func (i Item) key() swarm.DataSize {
 	i.Size = 0
 	return i.DataSize
