@@ -22,7 +22,7 @@ func commandsByOperation() map[string][]string {
 		"list-tasks": {"ps", "node ps"}, "logs": {"logs"}, "stats": {"stats"}, "inspect": {"inspect"}, "history": {"stack history"}, "diff": {"stack history --diff"}, "events": {"events"}, "live": {"ui"},
 		"get-change":   {"ui"},
 		"list-sources": {"source ls"}, "get-source": {"source inspect"},
-		"stack-resources": nil, "stack-usage": nil, "node-usage": nil,
+		"stack-resources": nil, "stack-usage": {"stats --since"}, "node-usage": {"stats --since"},
 		"list-nodes": {"node ls"}, "get-node": {"node inspect"}, "get-peers": nil, "list-volumes": {"volume ls"}, "list-grants": {"policy ls"},
 		"add-grant": {"policy grant"}, "revoke-grant": {"policy revoke"},
 		"list-networks": {"network ls"}, "get-network": {"network inspect"}, "check-path": {"network check (without a test from inside a replica)"}, "get-cluster": {"cluster inspect"}, "list-registries": {"registry ls"},

@@ -69,6 +69,10 @@ func (c manager) UsageHistories(_ context.Context, nodes []swarm.Node, query usa
 	histories := make([]usage.History, len(nodes))
 	tasks := c.view().tasks[swarm.StackName(query.Stack)]
 	for i, node := range nodes {
+		if query.Range != nil {
+			histories[i].Report = c.view().report(node, *query.Range)
+			continue
+		}
 		histories[i].Bounds = []time.Duration{25 * time.Millisecond, 100 * time.Millisecond}
 		for age := 0; age < query.Samples && node.State == swarm.NodeReady; age++ {
 			load := 100 + int64(25*math.Sin(float64(age)/11)+12*math.Sin(float64(age*age*(i+1))))

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/control/backend"
 	"github.com/gitswarm/gitswarm/internal/util/codec"
 	"github.com/gitswarm/gitswarm/manager/api"
@@ -55,6 +56,7 @@ type state struct {
 	endpoints []swarm.Endpoint
 	volumes   []swarm.KeptVolume
 	builds    []swarm.Build
+	changes   []*changelog.Change // oldest first
 }
 
 // New returns a cluster with the given number of nodes and no stacks.

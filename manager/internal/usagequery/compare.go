@@ -1,0 +1,127 @@
+package usagequery
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/usage"
+	"github.com/gitswarm/gitswarm/internal/usage/chart"
+)
+
+// ComparedTime is the most that a comparison covers on each side of a change. A day evens out daily patterns.
+const ComparedTime = 24 * time.Hour
+
+// With less than this, a metric is unknown.
+const (
+	minObserved = 25 * time.Second // two samples
+	minRequests = 20
+)
+
+// A metric differs if it has grown by both a factor and an amount, which keeps noise and trifles out.
+type metric struct {
+	name           string
+	factor, amount float64
+	value          func(part) (value float64, known bool)
+}
+
+var (
+	memory = metric{chart.Memory, 1.25, 8 << 20, func(p part) (float64, bool) {
+		return float64(*cmp.Or(p.point().Memory, new(int64))), p.hasContainers()
+	}}
+	replicaPeak = metric{"", 1.25, 8 << 20, func(p part) (float64, bool) { return float64(p.point().ReplicaPeak), p.hasContainers() }}
+	latency     = metric{chart.Latency, 1.5, 0.02, func(p part) (float64, bool) { return p.point().Latency, p.hasLatency() }}
+	latencyMean = metric{chart.LatencyMean, 1.5, 0.02, func(p part) (float64, bool) { return p.point().LatencyMean, p.hasLatency() }}
+	errorShare  = metric{chart.Errors, 2, 0.01, func(p part) (float64, bool) {
+		return float64(p.Totals[usage.Errors]) / float64(max(p.Totals[usage.Requests], 1)), p.Totals[usage.Requests] >= minRequests
+	}}
+)
+
+func (p part) point() usage.ServicePoint { return p.ServicePoint(time.Time{}, p.covered) }
+
+func (p part) hasContainers() bool {
+	return min(p.Totals[usage.Observed], p.covered) >= minObserved.Milliseconds()
+}
+
+func (p part) hasLatency() bool {
+	var timed int64 // WebSockets are not
+	for _, count := range p.Totals[usage.Durations:] {
+		timed += count
+	}
+	return timed >= minRequests
+}
+
+func (m metric) exceeds(value, base float64) bool {
+	return value > base*m.factor && value > base+m.amount
+}
+
+// minErrors is how many failed requests it takes to call a share higher than another.
+const minErrors = 3
+
+func (m metric) compare(before, after part) chart.ComparedMetric {
+	c := chart.ComparedMetric{Verdict: chart.Unknown}
+	if value, known := m.value(before); known {
+		c.Before = &value
+	}
+	if value, known := m.value(after); known {
+		c.After = &value
+	}
+	significant := func(worse part) bool { return m.name != chart.Errors || worse.Totals[usage.Errors] >= minErrors }
+	switch {
+	case c.Before == nil || c.After == nil:
+	case m.exceeds(*c.After, *c.Before):
+		if significant(after) {
+			c.Verdict = chart.Higher
+		}
+	case m.exceeds(*c.Before, *c.After):
+		if significant(before) {
+			c.Verdict = chart.Lower
+		}
+	default:
+		c.Verdict = chart.Similar
+	}
+	return c
+}
+
+// periods returns the times within a range in which no change was in progress: one before each change, and one
+// after the last. Some may be empty.
+func periods(changes []change, within usage.Window) []usage.Window {
+	windows, since := make([]usage.Window, 0, len(changes)+1), within.Since
+	for _, c := range changes {
+		windows = append(windows, usage.Window{Since: since, Until: clamp(c.At, since, within.Until)})
+		since = clamp(cmp.Or(c.ended, within.Until), since, within.Until)
+	}
+	return append(windows, usage.Window{Since: since, Until: within.Until})
+}
+
+// Compare compares the time before one entry of a stack's history with the time after it.
+func (c Cluster) Compare(ctx context.Context, stack Stack, entry control.HistoryEntry, now time.Time) *chart.UsageComparison {
+	subject, changes := changeOf(entry), stack.changes()
+	out := &chart.UsageComparison{Change: subject.UsageMarker, Services: []chart.ServiceComparison{}, Unavailable: []chart.UnavailableNode{}}
+	out.Before, out.After = usage.Window{Since: subject.At, Until: subject.At}, usage.Window{Since: subject.At, Until: subject.At}
+	i := slices.IndexFunc(changes, func(other change) bool { return other.Change == subject.Change })
+	if i < 0 { // it has reached no container
+		return out
+	}
+	end := clamp(now, subject.At, cmp.Or(subject.ended, subject.At).Add(ComparedTime))
+	windows := periods(changes, usage.Window{Since: subject.At.Add(-ComparedTime), Until: end})[i : i+2]
+	services, unavailable := c.readStack(ctx, stack, windows)
+	out.Before, out.After, out.Unavailable = windows[0], windows[1], unavailable
+	if stack.content != nil {
+		for _, current := range stack.content.Services {
+			services[current.Name] = cmp.Or(services[current.Name], new(service))
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(services)) {
+		before, after := services[name].overTime(0), services[name].overTime(1)
+		out.Services = append(out.Services, chart.ServiceComparison{
+			Service: name, Memory: memory.compare(before, after), ReplicaPeak: replicaPeak.compare(before, after),
+			Latency: latency.compare(before, after), LatencyMean: latencyMean.compare(before, after),
+			Errors: errorShare.compare(before, after),
+		})
+	}
+	return out
+}
