@@ -125,7 +125,7 @@ func controlSocket() (ours *net.UnixConn, theirs *os.File, err error) {
 
 // describe writes the description of a command's parent into memory.
 func describe(process specs.Process) (*os.File, error) {
-	process.Args, process.Terminal = shim.CommandArguments(), false
+	process.Args, process.Env, process.Terminal = shim.CommandArguments(), shim.CommandEnvironment(process.Env), false
 	text, err := json.Marshal(process)
 	if err != nil {
 		return nil, err

@@ -158,3 +158,16 @@ func TestACommandEndsWithItsParent(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestGoVariablesReachACommandButNotItsParent(t *testing.T) {
+	r := shared.open(t)
+	spec := tinySpec(t)
+	spec.Env = map[string]string{"GOMEMLIMIT": "1G"} // Go refuses to start with this unit
+	c := started(t, spec)
+	for range 2 { // the parent stays for the second check
+		code, output, err := r.Probe(t.Context(), c.ID, []string{"/bin/sh", "-c", "env | grep GOMEMLIMIT"}, time.Minute)
+		if code != 0 || err != nil || strings.TrimSpace(string(output)) != "GOMEMLIMIT=1G" {
+			t.Errorf("exit %d, %v: %q", code, err, output)
+		}
+	}
+}

@@ -117,6 +117,7 @@ func readCommand(r io.Reader) (c Command, err error) {
 // runCommand is the parent of one command. It ends when nothing is left of it, and ends
 // all of it when the other side closes the control socket.
 func runCommand() int {
+	restoreEnvironment()
 	unix.CloseOnExec(programFile)
 	unix.CloseOnExec(controlFile)
 	control := os.NewFile(controlFile, "control")
