@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/pathstats"
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/nodeagent/accesslog"
 	"github.com/gitswarm/gitswarm/nodeagent/network"
@@ -81,7 +82,21 @@ type Requests interface {
 	Read(ctx context.Context, query swarm.LogQuery, emit func(swarm.LogLine) error) error
 }
 
-var _ Requests = (*accesslog.Log)(nil)
+// pathCounter sums up an access log by path.
+type pathCounter interface {
+	Paths(context.Context, pathstats.Query) (*pathstats.Report, error)
+}
+
+var (
+	_ Requests    = (*accesslog.Log)(nil)
+	_ pathCounter = (*accesslog.Log)(nil)
+)
+
+type noAccessLog struct{}
+
+func (noAccessLog) Paths(context.Context, pathstats.Query) (*pathstats.Report, error) {
+	return &pathstats.Report{}, nil
+}
 
 // serveRoutes configures the node's router from the assignment. The router is not started until
 // there is a route.

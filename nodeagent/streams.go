@@ -125,6 +125,10 @@ func (a *Agent) handlers() []wire.Handler {
 			return &trace, err
 		}),
 		wire.HistoryRPC.Handle(func(ctx context.Context, query *usage.Query) (*usage.History, error) {
+			if query.Paths != nil {
+				paths, err := extend[pathCounter](a.config.Requests, noAccessLog{}).Paths(ctx, *query.Paths)
+				return &usage.History{Paths: paths}, err
+			}
 			if a.config.History == nil {
 				return nil, nil
 			}

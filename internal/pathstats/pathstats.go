@@ -13,16 +13,21 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// Query selects the requests that completed in [Since, Until).
+// Period selects the requests for a stack that completed in [Since, Until).
+type Period struct {
+	Stack swarm.StackName `cbor:"1,keyasint,omitempty"`
+	Since time.Time       `cbor:"2,keyasint,omitzero"`
+	Until time.Time       `cbor:"3,keyasint,omitzero"`
+}
+
+// Query asks a node for paths. A renamed stack has a period for each of its names.
 type Query struct {
-	Targets []string  `cbor:"1,keyasint,omitempty"` // STACK or STACK/SERVICE
-	Since   time.Time `cbor:"2,keyasint,omitzero"`
-	Until   time.Time `cbor:"3,keyasint,omitzero"`
+	Periods []Period `cbor:"1,keyasint,omitempty"`
 }
 
 // Report is a node's response to a Query.
 type Report struct {
-	Services map[swarm.ServiceID][]Path `cbor:"1,keyasint,omitempty"`
+	Services map[swarm.ServiceID][]Path `cbor:"1,keyasint,omitempty"` // a path is listed once for each period
 }
 
 // Path sums up the requests with one method and path. Nodes store it, so its JSON names are a data format.

@@ -3,7 +3,11 @@
 // looking. The package measures nothing itself, and leaves the files to package archive.
 package usage
 
-import "time"
+import (
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/pathstats"
+)
 
 // A node keeps MaxSamples samples in memory, taken Interval apart, of at most maxServices services each.
 const (
@@ -18,6 +22,8 @@ type Query struct {
 	Samples int    `cbor:"2,keyasint,omitempty"`
 
 	Range *Range `cbor:"3,keyasint,omitempty"` // reads the archive instead; an older build ignores it
+
+	Paths *pathstats.Query `cbor:"4,keyasint,omitempty"` // reads the access log instead; likewise
 }
 
 // History is a node's response to a Query. Samples carry no timestamps and are matched by position,
@@ -27,6 +33,8 @@ type History struct {
 	Bounds  []time.Duration `cbor:"2,keyasint,omitempty"` // upper bounds of the buckets in Service.Durations
 
 	Report *Report `cbor:"3,keyasint,omitempty"` // the response to Query.Range
+
+	Paths *pathstats.Report `cbor:"4,keyasint,omitempty"` // the response to Query.Paths
 }
 
 // Sample is the usage of one node during one interval.

@@ -83,17 +83,16 @@ func field(text []byte, key, end string) []byte {
 }
 
 // Paths returns the notable paths of each service that the query selects.
-func Paths(ctx context.Context, l *Log, query pathstats.Query) (*pathstats.Report, error) {
+func (l *Log) Paths(ctx context.Context, query pathstats.Query) (*pathstats.Report, error) {
 	report := &pathstats.Report{Services: map[swarm.ServiceID][]pathstats.Path{}}
-	for _, target := range query.Targets {
-		for _, subdir := range l.subdirs(target) {
-			paths, err := l.paths(ctx, subdir, query.Since, query.Until)
+	for _, period := range query.Periods {
+		for _, subdir := range l.subdirs(string(period.Stack)) {
+			paths, err := l.paths(ctx, subdir, period.Since, period.Until)
 			if err != nil {
 				return nil, fmt.Errorf("read access log of %s: %w", subdir, err)
 			}
-			if len(paths) > 0 {
-				report.Services[swarm.ServiceID(subdir)] = paths.Notable(reportPaths)
-			}
+			id := swarm.ServiceID(subdir)
+			report.Services[id] = append(report.Services[id], paths.Notable(reportPaths)...)
 		}
 	}
 	return report, ctx.Err()

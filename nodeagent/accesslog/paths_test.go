@@ -33,9 +33,9 @@ func request(t *testing.T, l *Log, minute, count int, path string, status int, s
 
 func expectPaths(t *testing.T, l *Log, from, to int, want ...pathstats.Path) {
 	t.Helper()
-	report, err := Paths(t.Context(), l, pathstats.Query{
-		Targets: []string{"shop"}, Since: night.Add(time.Duration(from) * time.Minute), Until: night.Add(time.Duration(to) * time.Minute),
-	})
+	report, err := l.Paths(t.Context(), pathstats.Query{Periods: []pathstats.Period{{
+		Stack: "shop", Since: night.Add(time.Duration(from) * time.Minute), Until: night.Add(time.Duration(to) * time.Minute),
+	}}})
 	if err != nil {
 		t.Fatal(err)
 	}

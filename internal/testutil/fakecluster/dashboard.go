@@ -69,6 +69,10 @@ func (c manager) UsageHistories(_ context.Context, nodes []swarm.Node, query usa
 	histories := make([]usage.History, len(nodes))
 	tasks := c.view().tasks[swarm.StackName(query.Stack)]
 	for i, node := range nodes {
+		if query.Paths != nil {
+			histories[i].Paths = pathsOf(node, *query.Paths)
+			continue
+		}
 		if query.Range != nil {
 			histories[i].Report = c.view().report(node, *query.Range)
 			continue

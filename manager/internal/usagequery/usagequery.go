@@ -27,19 +27,25 @@ type Cluster struct {
 func (c Cluster) read(ctx context.Context, query usage.Range) ([]usage.Report, []chart.UnavailableNode) {
 	reports, unavailable := make([]usage.Report, len(c.Nodes)), []chart.UnavailableNode{}
 	for i, history := range c.Streams.UsageHistories(ctx, c.Nodes, usage.Query{Range: &query}) {
-		node, reason := c.Nodes[i], chart.Silent
-		switch {
-		case history.Report != nil:
+		if history.Report != nil {
 			reports[i] = *history.Report
-			continue
-		case node.State != swarm.NodeReady:
-			reason = chart.Down
-		case len(history.Bounds) > 0: // it responded as to a query without a range
-			reason = chart.Outdated
+		} else {
+			unavailable = append(unavailable, unavailableNode(c.Nodes[i], history))
 		}
-		unavailable = append(unavailable, chart.UnavailableNode{Node: cmp.Or(node.Description.Hostname, string(node.ID)), Reason: reason})
 	}
 	return reports, unavailable
+}
+
+// unavailableNode explains why a node's response lacks what was asked for.
+func unavailableNode(node swarm.Node, response usage.History) chart.UnavailableNode {
+	reason := chart.Silent
+	switch {
+	case node.State != swarm.NodeReady:
+		reason = chart.Down
+	case len(response.Bounds) > 0: // it responded as to a query for recent samples
+		reason = chart.Outdated
+	}
+	return chart.UnavailableNode{Node: cmp.Or(node.Description.Hostname, string(node.ID)), Reason: reason}
 }
 
 // part is what one node has of a service in one window.
