@@ -7,10 +7,33 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/usage"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // The formats are those of the kernel's admin-guide/cgroup-v2.rst and admin-guide/cgroup-v1.
+func TestCountersIncludePeakThrottlingAndOOMKills(t *testing.T) {
+	for v2, files := range map[bool]map[string]string{
+		true: {
+			"c/cpu.stat":       "usage_usec 3000\nnr_periods 40\nnr_throttled 7\n",
+			"c/memory.current": "9000\n", "c/memory.peak": "20000\n", "c/memory.max": "50000\n",
+			"c/memory.stat": "inactive_file 1000\n", "c/memory.events": "oom 5\noom_kill 2\noom_group_kill 0\n",
+		},
+		false: {
+			"cpuacct/c/cpuacct.usage": "3000000\n", "cpu/c/cpu.stat": "nr_periods 40\nnr_throttled 7\n",
+			"memory/c/memory.usage_in_bytes": "9000\n", "memory/c/memory.max_usage_in_bytes": "20000\n",
+			"memory/c/memory.limit_in_bytes": "50000\n", "memory/c/memory.stat": "total_inactive_file 1000\n",
+			"memory/c/memory.oom_control": "oom_kill_disable 0\nunder_oom 0\noom_kill 2\n",
+		},
+	} {
+		want := usage.Task{Cache: 1000, HighWater: 20000, Limit: 50000, OOMKills: 2, Periods: 40, Throttled: 7}
+		want.CPU, want.Memory = 3*time.Millisecond, 8000
+		if got, exists := readCounters(cgroupTree(t, files), "/c", v2); !exists || !reflect.DeepEqual(got, want) {
+			t.Errorf("v2=%v: got %+v, %v; want %+v", v2, got, exists, want)
+		}
+	}
+}
+
 func TestUsageIsTheSameInBothCgroupVersions(t *testing.T) {
 	for v2, files := range map[bool]map[string]string{
 		true: {
@@ -30,16 +53,7 @@ func TestUsageIsTheSameInBothCgroupVersions(t *testing.T) {
 			"blkio/c/blkio.throttle.io_service_bytes": "8:16 Read 10\n8:16 Write 100\n8:0 Read 20\n8:0 Write 200\nTotal 330\n",
 		},
 	} {
-		root := t.TempDir()
-		for name, text := range files {
-			path := filepath.Join(root, name)
-			if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-				t.Fatal(err)
-			}
-			if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-				t.Fatal(err)
-			}
-		}
+		root := cgroupTree(t, files)
 		want := swarm.Usage{CPU: 3 * time.Millisecond, Memory: 8000, Pids: 4, Read: 30, Written: 300}
 		if got, exists := measure(root, "/c", v2); !exists || !reflect.DeepEqual(got, want) {
 			t.Errorf("v2=%v: got %+v, %v; want %+v", v2, got, exists, want)
@@ -48,4 +62,18 @@ func TestUsageIsTheSameInBothCgroupVersions(t *testing.T) {
 			t.Errorf("v2=%v: a removed cgroup was measured", v2)
 		}
 	}
+}
+
+func cgroupTree(t *testing.T, files map[string]string) string {
+	root := t.TempDir()
+	for name, text := range files {
+		path := filepath.Join(root, name)
+		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return root
 }
