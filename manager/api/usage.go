@@ -145,9 +145,9 @@ func (s *Server) nodeUsage(ctx context.Context, in *nodeUsageQuery) (*body[chart
 	if err != nil {
 		return nil, err
 	}
-	if caller.Source != "" && (windows == nil || in.Node != "") {
-		return nil, Fail(http.StatusForbidden, fmt.Sprintf("token %s is restricted to %s and cannot read the usage of nodes",
-			caller.Name, caller.Restriction()), "ask for a stack, or for a time range without a node")
+	if caller.Source != "" && windows == nil {
+		return nil, Fail(http.StatusForbidden, "the usage of whole nodes is not part of "+caller.Restriction(),
+			"pass since to get the usage of its services")
 	}
 	cluster, recent := usagequery.Cluster{Streams: s.streams(), Nodes: s.View().Nodes()}, usage.Query{Samples: 1}
 	if in.Node != "" {
@@ -166,9 +166,10 @@ func (s *Server) nodeUsage(ctx context.Context, in *nodeUsageQuery) (*body[chart
 	case in.Node != "":
 		out = cluster.NodeCharts(ctx, s.usageDirectory(ctx), windows)
 	default:
-		if out = cluster.Overview(ctx, s.usageDirectory(ctx), windows); caller.Source != "" {
-			clear(out.Nodes)
-		}
+		out = cluster.Overview(ctx, s.usageDirectory(ctx), windows)
+	}
+	if caller.Source != "" {
+		clear(out.Nodes)
 	}
 	return answer(out)
 }

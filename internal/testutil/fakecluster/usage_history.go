@@ -148,7 +148,7 @@ func replicaUsage(service string, changes []*changelog.Change, at time.Time, ste
 			}
 		}
 	}
-	t[usage.Memory], t[usage.ReplicaPeak] = memory*seconds, max(t[usage.ReplicaPeak], memory+memory/50)
+	t[usage.Memory], t[usage.ReplicaPeak] = memory*seconds, max(t[usage.ReplicaPeak], min(memory+memory/50, limit))
 	t[usage.MemoryPeak] = t[usage.ReplicaPeak]
 	return t
 }

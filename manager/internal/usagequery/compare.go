@@ -58,9 +58,6 @@ func (m metric) exceeds(value, base float64) bool {
 	return value > base*m.factor && value > base+m.amount
 }
 
-// minErrors is how many failed requests it takes to call a share higher than another.
-const minErrors = 3
-
 func (m metric) compare(before, after part) chart.ComparedMetric {
 	c := chart.ComparedMetric{Verdict: chart.Unknown}
 	if value, known := m.value(before); known {
@@ -69,21 +66,32 @@ func (m metric) compare(before, after part) chart.ComparedMetric {
 	if value, known := m.value(after); known {
 		c.After = &value
 	}
-	significant := func(worse part) bool { return m.name != chart.Errors || worse.Totals[usage.Errors] >= minErrors }
 	switch {
 	case c.Before == nil || c.After == nil:
 	case m.exceeds(*c.After, *c.Before):
-		if significant(after) {
-			c.Verdict = chart.Higher
-		}
+		c.Verdict = m.confirm(chart.Higher, after, before)
 	case m.exceeds(*c.Before, *c.After):
-		if significant(before) {
-			c.Verdict = chart.Lower
-		}
+		c.Verdict = m.confirm(chart.Lower, before, after)
 	default:
 		c.Verdict = chart.Similar
 	}
 	return c
+}
+
+// confirm returns the verdict on a metric that differs, unless chance or the buckets of durations explain that.
+func (m metric) confirm(verdict string, worse, better part) string {
+	const (
+		minErrors     = 3
+		bucketFactor  = 2.6 // a percentile that just crosses a bound can seem to grow by almost this much
+		minMeanFactor = 1.25
+	)
+	switch w, b := worse.point(), better.point(); {
+	case m.name == chart.Errors && worse.Totals[usage.Errors] < minErrors:
+		return chart.Unknown
+	case m.name == chart.Latency && w.Latency < bucketFactor*b.Latency && w.LatencyMean < minMeanFactor*b.LatencyMean:
+		return chart.Similar
+	}
+	return verdict
 }
 
 // periods returns the times within a range in which no change was in progress: one before each change, and one
