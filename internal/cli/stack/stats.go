@@ -19,19 +19,32 @@ const statsEvery = time.Second
 
 func statsCommand(a *cli.App) *cobra.Command {
 	var once bool
+	var past historyFlags
 	cmd := &cobra.Command{
 		Use:   "stats [STACK[/SERVICE[.SLOT]]]",
-		Short: "Show live CPU, memory, network and disk usage of containers",
+		Short: "Show the resource usage of containers, live or over the last 30 days",
 		Long: "Show the CPU, memory, network and disk I/O usage of running replicas. On a terminal the output refreshes\n" +
 			"continuously; otherwise it is printed once. With -o json, CPU usage is in seconds since the replica\n" +
-			"started.",
-		Example: "  gitswarm stats shop\n  gitswarm stats --no-stream",
-		Args:    cobra.MaximumNArgs(1),
+			"started.\n\n" +
+			"With --since, show the past instead: memory, CPU, requests, errors and latency, with restarts, OOM kills\n" +
+			"and the changes with which something got worse. Without a target, list the services that used most.\n" +
+			"If --since names a change of the stack, compare the time before it with the time after it.\n" +
+			"-o wide lists all services and changes.",
+		Example: "  gitswarm stats shop\n  gitswarm stats --no-stream\n  gitswarm stats shop/web --since 7d\n" +
+			"  gitswarm stats --node m1 --since 22:00 --until 06:00\n  gitswarm stats shop --since c-17",
+		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return printStats(cmd.Context(), a, append(args, "")[0], once || !cli.IsTerminal(a.Stdout) || a.Output != "")
+			target := append(args, "")[0]
+			if past != (historyFlags{}) {
+				return printUsageHistory(cmd.Context(), a, target, past)
+			}
+			return printStats(cmd.Context(), a, target, once || !cli.IsTerminal(a.Stdout) || a.Output != "")
 		},
 	}
 	cmd.Flags().BoolVar(&once, "no-stream", false, "print once and exit")
+	cmd.Flags().StringVar(&past.since, "since", "", "show the usage since this long ago (7d), this time (15:04) or this change (c-17)")
+	cmd.Flags().StringVar(&past.until, "until", "", "with --since: end this long ago or at this time")
+	cmd.Flags().StringVar(&past.node, "node", "", "with --since: show this node and the services that ran on it")
 	return a.ListFlags(cmd)
 }
 
