@@ -7,6 +7,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/gitsync/compose"
+	"github.com/gitswarm/gitswarm/manager/internal/manual"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -81,17 +82,17 @@ func TestManualRollbackGoesToTheLastOtherHealthyRevision(t *testing.T) {
 		{To: rendered("2"), Phase: swarm.PhaseHealthy},
 		{To: rendered("1"), Phase: swarm.PhaseHealthy},
 	}}
-	if to, err := rollbackTarget(record, ""); err != nil || to != rendered("2") {
+	if to, err := manual.RollbackTarget(record, ""); err != nil || to != rendered("2") {
 		t.Errorf("rolled back to %+v, %v; want revision 2", to, err)
 	}
-	if to, err := rollbackTarget(record, "main@sha1:1"); err != nil || to != rendered("1") {
+	if to, err := manual.RollbackTarget(record, "main@sha1:1"); err != nil || to != rendered("1") {
 		t.Errorf("rolled back to %+v, %v; want revision 1, as asked", to, err)
 	}
-	if _, err := rollbackTarget(record, "main@sha1:9"); err == nil || !strings.Contains(err.Error(), "gitswarm stack history shop") {
+	if _, err := manual.RollbackTarget(record, "main@sha1:9"); err == nil || !strings.Contains(err.Error(), "gitswarm stack history shop") {
 		t.Errorf("error is %v, want one that says where to look", err)
 	}
 	record.Accepted = rendered("5") // failed, or under way
-	if to, err := rollbackTarget(record, ""); err != nil || to != rendered("4") {
+	if to, err := manual.RollbackTarget(record, ""); err != nil || to != rendered("4") {
 		t.Errorf("rolled back to %+v, %v; want the healthy revision 4", to, err)
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/manager/internal/manual"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/reconciler"
@@ -115,7 +116,7 @@ func (m *Manager) RollbackToRollout(ctx context.Context, name swarm.StackName, r
 // the new secret is what is rolled back.
 func (r *renderer) renewedTarget(ctx context.Context, record swarm.StackRecord, request control.Switch) (swarm.Rendered, error) {
 	for {
-		target, err := rollbackTarget(record, request.To)
+		target, err := manual.RollbackTarget(record, request.To)
 		if request.Rollout != 0 {
 			target, err = rolloutTarget(record, request.Rollout)
 		}
@@ -141,35 +142,4 @@ func rolloutTarget(record swarm.StackRecord, id uint64) (swarm.Rendered, error) 
 	}
 	return swarm.Rendered{}, errors.New("that version is not retained, or differs from the current one only in " +
 		"external secrets, which a rollback does not restore; use `gitswarm secret set` for those")
-}
-
-// awaitsResume reports whether a suspension has kept a stack's newest commit from starting. The revision
-// to roll back from is then the one that serves.
-func awaitsResume(record swarm.StackRecord) bool {
-	atRest := record.Rollout.Phase == swarm.PhaseHealthy && record.Rollout.To.Content == record.Healthy.Content
-	return record.Suspended != "" && atRest && record.Accepted.Content == record.Head.Content
-}
-
-func rollbackTarget(record swarm.StackRecord, to swarm.Revision) (swarm.Rendered, error) {
-	current := record.Accepted.Content
-	if awaitsResume(record) {
-		current = record.Healthy.Content
-	}
-	if to == "" && record.Healthy.Content != "" && record.Healthy.Content != current {
-		return record.Healthy, nil
-	}
-	for _, ended := range record.History {
-		wanted := ended.To.Revision == to || to == "" && ended.Phase == swarm.PhaseHealthy && ended.To.Content != current
-		// A commit may have been rolled out again with variables that failed.
-		wanted = wanted && (ended.Phase == swarm.PhaseHealthy || !slices.ContainsFunc(record.History, func(e swarm.Ended) bool {
-			return e.Phase == swarm.PhaseHealthy && e.To.Revision == to && e.To.Variables != ended.To.Variables
-		}))
-		if wanted && ended.To.Content != "" && ended.To.Content != record.Accepted.Content {
-			return ended.To, nil
-		}
-	}
-	if to == "" {
-		return swarm.Rendered{}, fmt.Errorf("no earlier healthy revision exists; run `gitswarm stack history %s` to list revisions", record.Name)
-	}
-	return swarm.Rendered{}, fmt.Errorf("revision %s is not retained or is already running; run `gitswarm stack history %s` to list revisions", to.Short(), record.Name)
 }

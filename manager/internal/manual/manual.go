@@ -1,4 +1,5 @@
-// Package manual recognizes the revisions that an operator has applied by hand.
+// Package manual recognizes the revisions that an operator has applied by hand, and finds the one that
+// an operator's rollback returns to. It changes nothing.
 package manual
 
 import "github.com/gitswarm/gitswarm/swarm"
