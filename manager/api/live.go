@@ -22,9 +22,12 @@ const contentFetchTimeout = 3 * time.Second
 // liveRoute registers the server-sent event stream that feeds the web UI.
 func (s *Server) liveRoute(to router) {
 	op := reading("live", "/v1/live", "Stream the web UI's state and its updates as server-sent events")
-	op.Responses = map[string]*huma.Response{"200": {Description: "events", Content: map[string]*huma.MediaType{"text/event-stream": {}}}}
+	viewer := to.OpenAPI().Components.Schemas.Schema(reflect.TypeFor[page.Viewer](), true, "")
+	op.Responses = map[string]*huma.Response{"200": {
+		Description: `events; the schema is that of the first one, "hello"`,
+		Content:     map[string]*huma.MediaType{"text/event-stream": {Schema: viewer}},
+	}}
 	to.OpenAPI().AddOperation(&op)
-	to.OpenAPI().Components.Schemas.Schema(reflect.TypeFor[page.Viewer](), true, "") // the data of the event "hello"
 	pages := &page.Live{}
 	s.mux.HandleFunc("GET "+op.Path, func(w http.ResponseWriter, r *http.Request) {
 		changes, caller := s.Changes(), access.CallerOf(r.Context())
