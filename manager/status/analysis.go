@@ -88,11 +88,3 @@ func (s Snapshot) analysisProgress(r swarm.StackRecord) (parts []string) {
 	}
 	return parts
 }
-
-// promoteCommand returns the command that ends the stack's canaries, or "" if none is serving.
-func promoteCommand(r swarm.StackRecord) string {
-	if !r.Rollout.HoldsCanary() {
-		return ""
-	}
-	return "gitswarm canary promote " + string(r.Name)
-}

@@ -145,7 +145,7 @@ func (s Snapshot) BlockingBuild(r swarm.StackRecord) (Build, bool) {
 // buildProblem returns the status line of a stack that awaits a build.
 func (s Snapshot) buildProblem(r swarm.StackRecord) Problem {
 	name := string(r.Name)
-	problem := Problem{Code: codeBuildRunning, Since: r.Problem.Since, newestCommit: true, Subject: name, Text: r.Problem.Text, Command: "gitswarm logs --build -f " + name}
+	problem := Problem{Code: codeBuildRunning, Since: r.Problem.Since, newestCommit: true, Subject: name, Text: r.Problem.Text, Action: action(viewBuild, "logs --build -f", name)}
 	build, found := s.BlockingBuild(r)
 	switch {
 	case found:
@@ -156,12 +156,13 @@ func (s Snapshot) buildProblem(r swarm.StackRecord) Problem {
 	problem.Text = shortCommit(r.Head.Revision) + " " + problem.Text
 	switch {
 	case r.Problem.Kind == swarm.ProblemBuildFailed:
-		problem.Code, problem.Command = codeBuildFailed, "gitswarm logs --build "+name
+		target := name
 		if len(build.Services) > 0 {
-			problem.Command += "/" + build.Services[0]
+			target += "/" + build.Services[0]
 		}
+		problem.Code, problem.Action = codeBuildFailed, action(viewBuild, "logs --build", target)
 	case build.Error != "" && (build.State == swarm.BuildQueued || build.State == swarm.BuildCopying):
-		problem.Code, problem.Command = codeBuildBlocked, "gitswarm node ls"
+		problem.Code, problem.Action = codeBuildBlocked, listNodes
 		if record, ok := s.build(build.ID); ok {
 			problem.Since = record.Queued
 		}
@@ -174,7 +175,7 @@ func (w wait) judgeBuild(r swarm.StackRecord) (Outcome, bool) {
 	problem := w.buildProblem(r)
 	text := fmt.Sprintf("%s: %s", r.Name, problem.Text)
 	if r.Problem.Kind == swarm.ProblemBuildFailed {
-		return Outcome{CodeFailed, string(BuildFailed), text + " → " + problem.Command}, true
+		return Outcome{CodeFailed, string(BuildFailed), text + " → " + problem.Action.command}, true
 	}
 	return Outcome{Text: text}, false
 }

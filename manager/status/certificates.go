@@ -70,9 +70,9 @@ func (s Snapshot) certificateProblems() (found []Problem) {
 
 func (h TLSHost) problem(now time.Time) Problem {
 	served, failure := h.Served, h.Failure
-	command := "gitswarm cert ls"
+	next := listCertificates
 	if h.Custom.Secret == "" && h.Custom.Content != "" {
-		command = "gitswarm cert set CERTIFICATE KEY"
+		next = action(viewDomains, "cert set CERTIFICATE KEY", "")
 	}
 	if pending := h.Custom.Problem; pending != nil && (pending.Retry.IsZero() || pending.Retry.After(h.Custom.Expires)) {
 		failure = *pending // its secret has no usable successor
@@ -86,15 +86,15 @@ func (h TLSHost) problem(now time.Time) Problem {
 	switch signed, date := served.Signed(now), served.Expires.UTC().Format(time.DateOnly); {
 	case !signed && h.Custom.Content != "":
 		text := "its certificate expired on " + h.Custom.Expires.UTC().Format(time.DateOnly) + ", so browsers reject the site" + why
-		return Problem{Code: codeCertificateExpired, Since: h.Custom.Expires, Text: text, Command: command}
+		return Problem{Code: codeCertificateExpired, Since: h.Custom.Expires, Text: text, Action: next}
 	case !signed && failure.Reason != "":
-		return Problem{Code: codeCertificateMissing, Since: failure.Since, Text: "has no certificate that browsers trust" + why, Command: command}
+		return Problem{Code: codeCertificateMissing, Since: failure.Since, Text: "has no certificate that browsers trust" + why, Action: next}
 	case !signed: // the cluster's own CA is all that was asked for, or the first order is in progress
 	case !h.HasSuccessor && now.After(warnsAt(served)):
-		return Problem{Code: codeCertificateExpiring, Since: warnsAt(served), Text: "its certificate expires on " + date + why, Command: command}
+		return Problem{Code: codeCertificateExpiring, Since: warnsAt(served), Text: "its certificate expires on " + date + why, Action: next}
 	case failure.Reason != "" && (served.Issuer == swarm.IssuerOwn || h.Failure.Reason != ""):
 		text := "its certificate is valid until " + date + ", but was not renewed" + why
-		return Problem{Code: codeCertificateRenewal, Since: failure.Since, Text: text, Command: "gitswarm cert ls"}
+		return Problem{Code: codeCertificateRenewal, Since: failure.Since, Text: text, Action: listCertificates}
 	}
 	return Problem{}
 }

@@ -38,7 +38,7 @@ func closedRoutes(service swarm.ServiceID, names []string, reason string) Proble
 	if len(names) > 1 {
 		subject = fmt.Sprintf("routes %s of %s are closed", FirstFew(names), service.Name())
 	}
-	return Problem{Code: codeRouteClosed, Service: service, Subject: string(service.Stack()), Text: subject + ": " + reason, Command: "gitswarm route ls"}
+	return Problem{Code: codeRouteClosed, Service: service, Subject: string(service.Stack()), Text: subject + ": " + reason, Action: listRoutes}
 }
 
 // ClosedReason explains why a route rejects all requests, or returns "". Apart from its own configuration, the

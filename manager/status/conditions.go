@@ -44,7 +44,7 @@ func (s Snapshot) writerProblems(brief bool) (found []Problem) {
 			if awaitsWriter(task, s.Tasks[r.Name]) && brief == (s.Now.Sub(task.Created) <= writerGrace) {
 				found = append(found, Problem{
 					Code: codeAwaitingWriter, Subject: string(r.Name), Service: task.Service, Since: task.Created,
-					Text: s.nameOf(task) + " starts when its predecessor has stopped", Command: "gitswarm ps " + string(task.Service),
+					Text: s.nameOf(task) + " starts when its predecessor has stopped", Action: action(viewStack, "ps", task.Service),
 					Cause:  s.replicaCause(byReplica(s.Tasks[r.Name], task.Service)[task.Replica()]),
 					origin: &origin{reason: "awaiting_writer", services: []swarm.ServiceID{task.Service}},
 				})

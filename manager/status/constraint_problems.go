@@ -208,12 +208,12 @@ func (s Snapshot) misplacedProblem(r swarm.StackRecord, content *swarm.Stack, se
 	}
 	to := s.destination(v, mounting(r.Name, content.Services, v.ID))
 	if to == "" {
-		problem.Text, problem.Command = problem.Text+", and no other node can take it; add one, or change the constraints", "gitswarm node ls"
+		problem.Text, problem.Action = problem.Text+", and no other node can take it; add one, or change the constraints", listNodes
 		return problem
 	}
-	problem.Command = "gitswarm volume move " + s.shown(v.ID) + " " + s.nodeArgument(to)
+	problem.Action = action(viewVolume, "volume move", s.shown(v.ID), s.nodeArgument(to))
 	if s.hasPeers(v) {
-		problem.Command += " --from " + s.nodeArgument(v.Node)
+		problem.Action = problem.Action.with("--from", s.nodeArgument(v.Node))
 	}
 	return problem
 }

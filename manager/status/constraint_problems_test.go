@@ -43,7 +43,7 @@ func TestVolumeOnAnExcludedNodeIsOfferedAMove(t *testing.T) {
 		e, got := newEstate(), ""
 		e.awaitConstraint(constraint)
 		for _, p := range e.constraintProblems() {
-			got += p.Command
+			got += p.Action.command
 		}
 		if got != want {
 			t.Errorf("%s: got %q, want %q", constraint, got, want)
@@ -54,7 +54,7 @@ func TestVolumeOnAnExcludedNodeIsOfferedAMove(t *testing.T) {
 func TestReplicaIsNotMovedOntoAnotherReplicasCopy(t *testing.T) {
 	e := newReplicatedEstate()
 	e.db().Constraints = []string{"node.id!=w1"}
-	if got := e.constraintProblems(); len(got) != 1 || got[0].Command != "gitswarm volume move shop/data w3 --from w1" {
+	if got := e.constraintProblems(); len(got) != 1 || got[0].Action.command != "gitswarm volume move shop/data w3 --from w1" {
 		t.Errorf("got %+v, want a move of the first copy to the free node", got)
 	}
 }

@@ -48,7 +48,7 @@ func (s Snapshot) controllerProblems() (problems []Problem) {
 			text += " on " + c.Item
 		}
 		problems = append(problems, Problem{
-			Code: code, Subject: c.Name + " controller", Since: c.Since, Command: "journalctl -u gitswarm",
+			Code: code, Subject: c.Name + " controller", Since: c.Since, Action: commandOnly("journalctl -u gitswarm"),
 			Text: fmt.Sprintf("%s: %s", text, shorten.Runes(cause, maxControllerError)),
 		})
 	}

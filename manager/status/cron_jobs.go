@@ -103,7 +103,7 @@ func (s Snapshot) cronJob(id swarm.ServiceID, due swarm.Due) CronJob {
 func (s Snapshot) cronProblems() (found []Problem) {
 	for _, r := range s.examined() {
 		for _, job := range s.CronJobs(r) {
-			p := Problem{Subject: string(r.Name), Service: job.Service, Since: job.Since, Command: "gitswarm logs " + string(job.Service)}
+			p := Problem{Subject: string(r.Name), Service: job.Service, Since: job.Since, Action: action(viewJob, "logs", job.Service)}
 			p.origin = &origin{reason: "cron_overdue", services: []swarm.ServiceID{job.Service}}
 			switch job.State {
 			case CronFailed:
@@ -111,7 +111,7 @@ func (s Snapshot) cronProblems() (found []Problem) {
 			case CronHung, CronLate:
 				p.Code, p.Text = codeCronOverdue, "is overdue: "+job.Reason
 			case CronBlocked:
-				p.Code, p.Text, p.Command = codeCronBlocked, job.Reason, "gitswarm inspect "+string(job.Service)
+				p.Code, p.Text, p.Action = codeCronBlocked, job.Reason, action(viewJob, "inspect", job.Service)
 			default:
 				continue
 			}

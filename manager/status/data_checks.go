@@ -28,6 +28,8 @@ type DataCheck struct {
 	Command   string
 	NotBefore time.Time // until then the failure may resolve by itself, so it raises no alert
 	Silent    bool      // the check passes, but not because a problem was solved
+
+	action Action // DataChecks derives Command from it
 }
 
 // DataKind names the aspect that a DataCheck covers. The names are stored with the alert states.
@@ -63,7 +65,11 @@ func (s Snapshot) DataChecks() []DataCheck {
 		}
 		all = append(all, s.keyspaceChecks(r)...)
 	}
-	return slices.Concat(all, s.stateChecks(), s.imageChecks())
+	all = slices.Concat(all, s.stateChecks(), s.imageChecks())
+	for i := range all {
+		all[i].Command = all[i].action.command
+	}
+	return all
 }
 
 func (p *protected) checks() []DataCheck {
@@ -103,7 +109,7 @@ func (s Snapshot) dataProblems() []Problem {
 		if !c.failing() {
 			continue
 		}
-		problem := Problem{Code: dataCodes[c.Event], Stack: c.Stack, Subject: cmp.Or(c.Image, s.shown(c.Volume), string(c.Stack)), Text: c.Text, Command: c.Command}
+		problem := Problem{Code: dataCodes[c.Event], Stack: c.Stack, Subject: cmp.Or(c.Image, s.shown(c.Volume), string(c.Stack)), Text: c.Text, Action: c.action}
 		problem.Cause, problem.origin = s.dataCause(c), &origin{check: c}
 		if c.Kind == CheckBackupSchedule && checks[i-1].failing() { // which is the volume's CheckBackup
 			problem.Cause = problemID(codeBackupFailed, problem.Subject)
@@ -157,17 +163,17 @@ func (p *protected) checkRestore() DataCheck {
 			cause += "; restore again, or accept the current data with `gitswarm volume backup " + p.shown(p.id) + "`"
 		}
 		return DataCheck{
-			Event: swarm.NewsRestoreFailed, Instance: r.ID, Cause: cause, Command: "gitswarm backup ls " + p.shown(p.id),
+			Event: swarm.NewsRestoreFailed, Instance: r.ID, Cause: cause, action: action(viewVolume, "backup ls", p.shown(p.id)),
 			Text: fmt.Sprintf("the restore of %s failed %s ago", restoredFrom(r), p.age(r.Since)),
 		}
 	}
 	c := DataCheck{
-		Event: swarm.NewsRestoring, Instance: r.ID, Command: "gitswarm volume inspect " + p.shown(p.id),
+		Event: swarm.NewsRestoring, Instance: r.ID, action: inspectVolume(p.shown(p.id)),
 		Text: fmt.Sprintf("being restored from %s, for %s so far: %s", restoredFrom(r), p.age(cmp.Or(r.Staging.Began, r.Since)), r.Phase.Describe()),
 	}
 	if r.Phase == swarm.RestoreSwitching && !p.there(r.To) { // this phase waits for its node without a limit
 		c.Cause = "waiting for " + p.describeLost(r.To) + "; to fail over or to restore on another node, cancel the restore"
-		c.Command = "gitswarm volume restore " + p.shown(p.id) + " --cancel"
+		c.action = action(viewVolume, "volume restore", p.shown(p.id), "--cancel")
 	}
 	return c
 }

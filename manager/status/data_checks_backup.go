@@ -63,7 +63,7 @@ func (p *protected) checkPolicies(check func(series) DataCheck) (result DataChec
 		kept := completed(p.list()).Where(func(c copies.Copy) bool { return own[c.ID] && c.Defect != copies.Temporary })
 		c := check(series{service.Name, *service.Backup, backups, kept})
 		if c.failing() {
-			c.Command = cmp.Or(c.Command, "gitswarm backup ls "+p.shown(p.id))
+			c.action = cmp.Or(c.action, action(viewVolume, "backup ls", p.shown(p.id)))
 			return c
 		}
 		if result.Event == "" {
@@ -99,15 +99,15 @@ func (p *protected) describeNewest(of series) string {
 	return "there is no usable backup"
 }
 
-// backupCommand returns the command that makes a new backup or, if that would fail, the step before it.
-func (p *protected) backupCommand(of series) string {
+// backupAction returns the command that makes a new backup or, if that would fail, the step before it.
+func (p *protected) backupAction(of series) Action {
 	switch {
 	case p.volume.Node != "" && !p.there(p.volume.Node):
-		return "gitswarm node ls"
+		return listNodes
 	case p.stack.IsStopped() && of.policy.Dumps():
-		return "gitswarm start " + string(p.stack.Name)
+		return startStack(p.stack.Name)
 	}
-	return "gitswarm volume backup " + p.shown(p.id)
+	return action(viewVolume, "volume backup", p.shown(p.id))
 }
 
 // checkLastBackup fails from a failed backup until one succeeds. Canceled and interrupted backups
@@ -123,12 +123,12 @@ func (p *protected) checkLastBackup(of series) DataCheck {
 		return passed
 	case last.Lost():
 		return DataCheck{
-			Event: swarm.NewsBackupFailed, Cause: last.Problem, Command: p.backupCommand(of),
+			Event: swarm.NewsBackupFailed, Cause: last.Problem, action: p.backupAction(of),
 			Text: fmt.Sprintf("backup %s is %s (%s)", last.ID, last.Failure, p.describeNewest(of)),
 		}
 	}
 	return DataCheck{
-		Event: swarm.NewsBackupFailed, Cause: last.Problem, Command: p.backupCommand(of),
+		Event: swarm.NewsBackupFailed, Cause: last.Problem, action: p.backupAction(of),
 		Text: fmt.Sprintf("not backed up (failed %s ago; %s)", p.age(last.Ended), p.describeNewest(of)),
 	}
 }
@@ -139,7 +139,7 @@ func (p *protected) checkSchedule(of series) DataCheck {
 	good, exists := of.lastAttempt(func(b swarm.Backup) bool { return b.Good() && !p.imported(b) })
 	running, isRunning := of.lastAttempt(func(b swarm.Backup) bool { return b.Ended.IsZero() })
 	stuck := DataCheck{
-		Event: swarm.NewsBackupOverdue, Command: "gitswarm volume backup " + p.shown(p.id) + " --cancel",
+		Event: swarm.NewsBackupOverdue, action: action(viewVolume, "volume backup", p.shown(p.id), "--cancel"),
 		Text: fmt.Sprintf("backup is overdue: %s has been running for %s (%s)", running.ID, p.age(running.Began), p.describeNewest(of)),
 	}
 	if isRunning && exists && p.Now.Sub(running.Began) > max(slowBackup, 3*good.Ended.Sub(good.Began)) {
@@ -169,12 +169,12 @@ func (p *protected) checkSchedule(of series) DataCheck {
 	}
 	if p.stack.IsStopped() && of.policy.Dumps() {
 		return DataCheck{
-			Event: swarm.NewsBackupOverdue, Command: "gitswarm start " + string(p.stack.Name),
+			Event: swarm.NewsBackupOverdue, action: startStack(p.stack.Name),
 			Text: fmt.Sprintf("backup is overdue: dumps do not run while the stack is stopped (%s)", p.describeNewest(of)),
 		}
 	}
 	return DataCheck{
-		Event: swarm.NewsBackupOverdue, Command: p.backupCommand(of),
+		Event: swarm.NewsBackupOverdue, action: p.backupAction(of),
 		Text: fmt.Sprintf("backup is overdue (schedule %q; %s)", of.policy.Schedule, p.describeNewest(of)),
 	}
 }
@@ -206,7 +206,7 @@ func (p *protected) overdue(of series, from time.Time, took time.Duration, dueAt
 func (p *protected) checkUpload(of series) DataCheck {
 	if name := of.policy.Target; name != "" && name != swarm.NoBackupTarget && !p.hasTarget(name) {
 		return DataCheck{
-			Event: swarm.NewsBackupFailed, Command: listTargets,
+			Event: swarm.NewsBackupFailed, action: listTargets,
 			Text: "backups are not uploaded: backup target " + name + " does not exist",
 		}
 	}
@@ -227,7 +227,7 @@ func (p *protected) checkUpload(of series) DataCheck {
 		newest = "the newest off-site copy is " + p.age(b.Taken) + " old"
 	}
 	return DataCheck{
-		Event: swarm.NewsBackupFailed, Cause: last.Offsite.Problem, Command: listTargets,
+		Event: swarm.NewsBackupFailed, Cause: last.Offsite.Problem, action: listTargets,
 		Text: fmt.Sprintf("backup %s was not uploaded to %s (%s)", last.ID, last.Offsite.Target, newest),
 	}
 }
@@ -240,7 +240,7 @@ func (s Snapshot) hasTarget(name string) bool {
 func (p *protected) checkLocation(of series) DataCheck {
 	newest, ok := of.copies.Newest()
 	b, node := newest.Backup, p.Hostname(newest.Node)
-	c := DataCheck{Event: swarm.NewsBackupAtRisk, Command: p.backupCommand(of)}
+	c := DataCheck{Event: swarm.NewsBackupAtRisk, action: p.backupAction(of)}
 	switch {
 	case !ok:
 		return DataCheck{}
@@ -265,7 +265,7 @@ func (p *protected) checkLocation(of series) DataCheck {
 		c.Text = "the newest backup is only on " + node + ", the volume's own node, and would be lost with it"
 		c.NotBefore = latest(b.Ended, latest(p.volume.Created, p.volume.Stamp.Since)).Add(relocationGrace)
 		if !slices.ContainsFunc(p.Nodes, func(n swarm.Node) bool { return n.ID != b.Node && n.State == swarm.NodeReady }) {
-			c.Command = addTarget
+			c.action = addTarget
 		}
 	}
 	return c
@@ -285,10 +285,10 @@ func lastDrilled(backups []swarm.Backup, matches func(swarm.Drill) bool) (last s
 // does not take place.
 func (p *protected) checkDrill(of series) DataCheck {
 	last, drilled := lastDrilled(of.backups, func(swarm.Drill) bool { return true })
-	verify := "gitswarm backup verify " + p.shown(p.id)
+	verify := action(viewVolume, "backup verify", p.shown(p.id))
 	if last.Drill.Failed() {
 		return DataCheck{
-			Event: swarm.NewsDrillFailed, Cause: last.Drill.Problem, Command: verify,
+			Event: swarm.NewsDrillFailed, Cause: last.Drill.Problem, action: verify,
 			Text: fmt.Sprintf("backup %s failed its restore drill %s ago", last.ID, p.age(last.Drill.Ended)),
 		}
 	}
@@ -298,7 +298,7 @@ func (p *protected) checkDrill(of series) DataCheck {
 	if every > 0 && untested >= 0 && late(of.backups[untested].Ended) &&
 		late(p.configuredSince(of.service, func(s swarm.Service) bool { return s.Backup != nil && s.Backup.Verify.Every == every })) {
 		return DataCheck{
-			Event: swarm.NewsBackupOverdue, Command: verify,
+			Event: swarm.NewsBackupOverdue, action: verify,
 			Text: "restore drill is overdue: no backup has been tested for " + p.age(of.backups[untested].Ended),
 		}
 	}

@@ -24,9 +24,9 @@ func (p *protected) checkStandby() DataCheck {
 	}
 	standby, service := v.Standby, p.standbyOf[0]
 	policy := cmp.Or(standby.Policy, *service.Standby)
-	c := DataCheck{Event: swarm.NewsStandbyStale, Cause: standby.Problem, Command: "gitswarm volume sync " + p.shown(p.id)}
+	c := DataCheck{Event: swarm.NewsStandbyStale, Cause: standby.Problem, action: action(viewVolume, "volume sync", p.shown(p.id))}
 	if p.hasPeers(v) {
-		c.Command += " --node " + p.Hostname(v.Node)
+		c.action = c.action.with("--node", p.Hostname(v.Node))
 	}
 	if !standby.Usable() {
 		since := latest(v.Created, v.Failover.At, p.configuredSince(service.Name, func(s swarm.Service) bool { return s.Standby != nil }))
@@ -35,7 +35,7 @@ func (p *protected) checkStandby() DataCheck {
 		}
 		c.Text, c.NotBefore = "has no standby copy", since.Add(standbyGrace)
 		if standby.Node == "" {
-			c.Command = "gitswarm node ls"
+			c.action = listNodes
 		}
 		return c
 	}
@@ -45,13 +45,13 @@ func (p *protected) checkStandby() DataCheck {
 	c.NotBefore = standby.Taken.Add(2*policy.Interval + standbyGrace)
 	switch {
 	case !p.there(standby.Node):
-		c.Text, c.Command = "the standby copy is on "+p.describeLost(standby.Node), "gitswarm node ls"
+		c.Text, c.action = "the standby copy is on "+p.describeLost(standby.Node), listNodes
 	case v.StandbyComplete() && standby.Problem == "":
 		return passed
 	case p.holdOn(v).Operation == ownership.Move && age > policy.Interval+standbyGrace:
-		c.Text, c.Command = c.Text+"; syncs wait for the move to "+p.Hostname(v.Move.To), "gitswarm volume ls"
+		c.Text, c.action = c.Text+"; syncs wait for the move to "+p.Hostname(v.Move.To), listVolumes
 		if slices.ContainsFunc(p.backups, func(b swarm.Backup) bool { return b.Ended.IsZero() }) {
-			c.Text, c.Command = c.Text+", which waits for a running backup", "gitswarm volume backup "+p.shown(p.id)+" --cancel"
+			c.Text, c.action = c.Text+", which waits for a running backup", action(viewVolume, "volume backup", p.shown(p.id), "--cancel")
 		}
 	case !v.StandbyComplete() && policy.MaxDataLoss > 0 && age > max(policy.MaxDataLoss, policy.Interval+standbyGrace):
 		c.Text, c.NotBefore = c.Text+", too old for automatic failover", time.Time{}
@@ -82,7 +82,7 @@ func (p *protected) checkFailover() DataCheck {
 		lost = "up to " + atMost(f.Loss) + " of writes were lost"
 	}
 	return DataCheck{
-		Event: swarm.NewsFailover, Instance: f.At.UTC().Format(time.RFC3339), Command: "gitswarm volume inspect " + p.shown(p.id),
+		Event: swarm.NewsFailover, Instance: f.At.UTC().Format(time.RFC3339), action: inspectVolume(p.shown(p.id)),
 		Text: fmt.Sprintf("failed over from %s to %s %s ago %s; %s",
 			p.Hostname(f.From), p.Hostname(f.To), p.age(f.At), how, lost),
 	}

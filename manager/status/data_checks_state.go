@@ -9,12 +9,6 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// Commands that status suggests for backup targets.
-const (
-	listTargets = "gitswarm backup target ls"
-	addTarget   = "gitswarm backup target add --help"
-)
-
 // stateRetryGrace delays the alert about a failed state backup, so that a retry can succeed first.
 const stateRetryGrace = 30 * time.Second
 
@@ -60,7 +54,7 @@ func (s Snapshot) stateChecks() (all []DataCheck) {
 		}
 		interval := cmp.Or(target.StateInterval, swarm.DefaultStateInterval)
 		since := latest(state.Taken, target.Created, state.Recovery.Began)
-		c := DataCheck{Kind: CheckStateBackup, Target: target.Name, Command: listTargets}
+		c := DataCheck{Kind: CheckStateBackup, Target: target.Name, action: listTargets}
 		switch {
 		case state.Problem != "":
 			c.Event, c.Cause, c.NotBefore = swarm.NewsBackupFailed, state.Problem, since.Add(stateRetryGrace)
@@ -85,7 +79,7 @@ func (s Snapshot) mainTarget() string {
 // changes anything, because only the user knows which of the two is production.
 func (s Snapshot) supersededCheck(target string) DataCheck {
 	return DataCheck{
-		Kind: CheckStateBackup, Target: target, Event: swarm.NewsBackupFailed, Instance: string(s.SupersededBy), Command: "gitswarm node ls",
+		Kind: CheckStateBackup, Target: target, Event: swarm.NewsBackupFailed, Instance: string(s.SupersededBy), action: listNodes,
 		Text:  "superseded by a copy restored " + s.age(s.SupersededBy.Began()) + " ago, so this site no longer writes to buckets or git",
 		Cause: "shut it down, or undo that with `gitswarm backup target set " + target + " --take-over`",
 	}
@@ -103,7 +97,7 @@ func (s Snapshot) recoveryProblems() (found []Problem) {
 	for _, state := range s.StateBackups {
 		if n := len(state.Recovering); n > 0 && !s.Restricted {
 			found = append(found, Problem{
-				Code: codeClusterRestoring, Since: state.Recovery.Began, Subject: "cluster", Command: "gitswarm cluster restore --follow",
+				Code: codeClusterRestoring, Since: state.Recovery.Began, Subject: "cluster", Action: commandOnly("gitswarm cluster restore --follow"),
 				Text: fmt.Sprintf("being restored from %s: %d of %d volumes are not back yet", state.Target, n, max(len(state.Recovery.Volumes), n)),
 			})
 		}

@@ -47,7 +47,7 @@ func (p *protected) checkTarget(of series) DataCheck {
 		return DataCheck{}
 	}
 	return DataCheck{
-		Event: swarm.NewsBackupAtRisk, Command: p.backupCommand(of), NotBefore: since.Add(fillAlertGrace),
+		Event: swarm.NewsBackupAtRisk, action: p.backupAction(of), NotBefore: since.Add(fillAlertGrace),
 		Text: fmt.Sprintf("backup target %s has no backup of it (%s)", target.Name, p.describeNewest(of)),
 	}
 }

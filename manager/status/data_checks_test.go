@@ -210,7 +210,7 @@ func TestDataChecks(t *testing.T) {
 			}
 		}
 		for _, p := range e.dataProblems() {
-			if texts = append(texts, p.Text); p.Command == "" {
+			if texts = append(texts, p.Text); p.Action.command == "" {
 				t.Errorf("%s: %q suggests no command", name, p.Text)
 			}
 		}
@@ -332,7 +332,7 @@ func TestNoBackupIsSuggestedThatCannotBeMade(t *testing.T) {
 		arrange(e)
 		var got []string
 		for _, p := range e.dataProblems() {
-			got = append(got, p.Command)
+			got = append(got, p.Action.command)
 		}
 		if !slices.Equal(got, []string{want, want}) {
 			t.Errorf("got %q, want %q for both the overdue and the lost backup", got, want)

@@ -11,55 +11,55 @@ import (
 
 // diskAdvice names the data that fills a node's disk, and a command that makes room. The text is empty if the
 // node blames none of its data. The command is empty if only the application or a larger disk can help.
-func (s Snapshot) diskAdvice(node swarm.Node) (text, command string) {
+func (s Snapshot) diskAdvice(node swarm.Node) (text string, next Action) {
 	data, host := node.Description.Health.Largest, s.Hostname(node.ID)
 	if s.Restricted || node.Description.Health.LowInodes {
 		data.Kind = ""
 	}
 	name, size := s.shown(data.Volume), bytesize.Text(data.Size)
 	at := slices.IndexFunc(s.Volumes, func(v swarm.KeptVolume) bool { return v.ID == data.Volume && v.Node == node.ID })
-	remove := fmt.Sprintf("gitswarm volume rm %s --node %s", name, host)
+	remove := action(viewVolume, "volume rm", name, "--node", host)
 	switch data.Kind {
 	case swarm.DataVolume:
 		if at < 0 {
-			text = fmt.Sprintf("files of volume %s that are not in use take %s; if you do not need them, run `%s --purge`", name, size, remove)
-			return text, "gitswarm volume inspect " + name
+			text = fmt.Sprintf("files of volume %s that are not in use take %s; if you do not need them, run `%s --purge`", name, size, remove.command)
+			return text, inspectVolume(name)
 		}
 		return s.volumeDiskAdvice(s.Volumes[at], data.Size, remove)
 	case swarm.DataAside:
-		return fmt.Sprintf("data of volume %s that was set aside takes %s", name, size), "gitswarm volume prune --purge"
+		return fmt.Sprintf("data of volume %s that was set aside takes %s", name, size), action(viewVolume, "volume prune --purge", "")
 	case swarm.DataStandby:
 		return fmt.Sprintf("the standby copy of volume %s takes %s; a new one goes to a node with room, if there is one", name, size), remove
 	case swarm.DataBackups:
-		return fmt.Sprintf("backups of volume %s take %s; delete old ones, and lower backup.keep", name, size), "gitswarm backup ls " + name
+		return fmt.Sprintf("backups of volume %s take %s; delete old ones, and lower backup.keep", name, size), action(viewVolume, "backup ls", name)
 	case swarm.DataAnonymous:
-		return fmt.Sprintf("the anonymous volumes of %s take %s; delete data in the application, or enlarge the disk", data.Service, size), ""
+		return fmt.Sprintf("the anonymous volumes of %s take %s; delete data in the application, or enlarge the disk", data.Service, size), Action{}
 	}
-	return "", "gitswarm image prune --node " + host
+	return "", commandOnly("gitswarm image prune --node " + host)
 }
 
-func (s Snapshot) volumeDiskAdvice(v swarm.KeptVolume, size int64, remove string) (text, command string) {
+func (s Snapshot) volumeDiskAdvice(v swarm.KeptVolume, size int64, remove Action) (text string, next Action) {
 	name := s.shown(v.ID)
 	text = fmt.Sprintf("volume %s takes %s", name, bytesize.Text(size))
 	switch {
 	case !v.Dropped.IsZero():
-		return text + " and was deleted", "gitswarm volume prune --purge"
+		return text + " and was deleted", action(viewVolume, "volume prune --purge", "")
 	case v.Moved() && s.there(v.Move.To):
 		return fmt.Sprintf("the old copy of volume %s, which moved to %s, takes %s", name, s.Hostname(v.Move.To), bytesize.Text(size)), remove
 	case v.Moved(), s.holdOn(v).Active():
-		return text, "gitswarm volume ls"
+		return text, listVolumes
 	case s.VolumeOf(v).Unused:
-		return text + " and is unused", remove + " --purge"
+		return text + " and is unused", remove.with("--purge")
 	}
 	to, found := s.roomFor(v, size)
 	if !found {
-		return text + ", and no other node can take it; enlarge the disk, or add a node", ""
+		return text + ", and no other node can take it; enlarge the disk, or add a node", Action{}
 	}
-	command = fmt.Sprintf("gitswarm volume move %s %s", name, s.Hostname(to))
+	next = action(viewVolume, "volume move", name, s.Hostname(to))
 	if slices.ContainsFunc(s.Volumes, func(other swarm.KeptVolume) bool { return other.ID == v.ID && other.Node != v.Node && other.Current() }) {
-		command += " --from " + s.Hostname(v.Node)
+		next = next.with("--from", s.Hostname(v.Node))
 	}
-	return text, command
+	return text, next
 }
 
 // roomFor returns the node with the most free space that could run the services of a volume, if the volumes

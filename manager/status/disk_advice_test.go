@@ -47,7 +47,7 @@ func TestFullDiskAdviceNamesWhatFillsIt(t *testing.T) {
 		s.Nodes[0].Description.LowSpace = "less than 1GiB free"
 		s.Nodes[0].Description.Health.Largest = swarm.DataSize{Kind: test.kind, Volume: "shop/data", Size: 2 << 30}
 		s.Disks = map[swarm.NodeID]swarm.DiskUsage{"w2": {Free: 2 << 30}, "w3": {Free: test.freeOnW3}, "w4": {Free: 1 << 40}}
-		if got := s.healthProblems(); len(got) != 1 || !strings.Contains(got[0].Text, test.text) || got[0].Command != test.command {
+		if got := s.healthProblems(); len(got) != 1 || !strings.Contains(got[0].Text, test.text) || got[0].Action.command != test.command {
 			t.Errorf("got %+v, want %q with the command %q", got, test.text, test.command)
 		}
 	}

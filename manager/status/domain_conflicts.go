@@ -28,7 +28,7 @@ func (s Snapshot) domainConflictProblems(r swarm.StackRecord) []Problem {
 	if more := len(texts) - 1; more > 0 {
 		texts[0] += fmt.Sprintf(" (+%d more)", more)
 	}
-	return []Problem{{Code: codeDomainConflict, Subject: string(r.Name), Text: texts[0], Command: "gitswarm route ls"}}
+	return []Problem{{Code: codeDomainConflict, Subject: string(r.Name), Text: texts[0], Action: listRoutes}}
 }
 
 // conflictsInGit reports whether a service's domain conflict is also in the newest commit. If it is not, the
@@ -45,7 +45,7 @@ func (s Snapshot) conflictsInGit(r swarm.StackRecord, name string) bool {
 // handoverProblem explains a stack's sync state if a domain, alias or port that moves is the reason for it.
 func (s Snapshot) handoverProblem(r swarm.StackRecord, stack Stack) (Problem, bool) {
 	handover := r.Rollout.Handover
-	problem := Problem{Code: codeCommitWaiting, Command: "gitswarm status " + string(handover.Peer)}
+	problem := Problem{Code: codeCommitWaiting, Action: action(viewStack, "status", handover.Peer)}
 	switch {
 	case handover.Peer == "" && r.Leaves() && r.Joint.MayReturn():
 		return s.awaitedReceiverProblem(r)
@@ -75,7 +75,7 @@ func (s Snapshot) awaitedReceiverProblem(giver swarm.StackRecord) (Problem, bool
 	}
 	return Problem{
 		Code: codeRolloutRunning, Text: "being removed: kept for a rollback " + until,
-		Command: cmp.Or(promoteCommand(r), "gitswarm status "+string(r.Name)),
+		Action: cmp.Or(promote(r), action(viewStack, "status", r.Name)),
 	}, found
 }
 

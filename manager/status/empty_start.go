@@ -124,8 +124,9 @@ func (s Snapshot) awaitedVolumeProblems() (found []Problem) {
 			}
 			options := append(s.awaitedOptions(a), Option{"release", "Start with an EMPTY volume; the copies are kept", "gitswarm volume abandon " + name})
 			problem := Problem{Code: codeAwaitsRestore, Stack: r.Name, Subject: name, Text: text, Advice: &Advice{options}}
-			if problem.Command = options[0].Command; problem.Command == "" {
-				problem.Command = "gitswarm volume inspect " + name
+			problem.Action = inspectVolume(name)
+			if first := options[0].Command; first != "" {
+				problem.Action.command = first // the volume's page offers every option
 			}
 			found = append(found, problem)
 		}

@@ -157,19 +157,19 @@ func (s Snapshot) failingRequestProblems() (problems []Problem) {
 		began := "at " + f.Since.UTC().Format("2006-01-02 15:04:05 MST")
 		problems = append(problems, Problem{
 			Code: codeRequestsFailing, Subject: string(r.Name), Service: id, Since: f.Since,
-			Cause:   problemID(codeStackDegraded, string(r.Name)),
-			Text:    fmt.Sprintf("%s: %s. This began %s%s", id.Name(), s.describeFailing(f), began, s.precedingChange(r, f.Since)),
-			Command: failingCommand(f),
+			Cause:  problemID(codeStackDegraded, string(r.Name)),
+			Text:   fmt.Sprintf("%s: %s. This began %s%s", id.Name(), s.describeFailing(f), began, s.precedingChange(r, f.Since)),
+			Action: failingAction(f),
 		})
 	}
 	return problems
 }
 
-func failingCommand(f failingRequests) string {
+func failingAction(f failingRequests) Action {
 	if f.Percent == 0 { // no visitor's request is in the access log
-		return "gitswarm logs " + string(f.Service)
+		return logs(f.Service)
 	}
-	return "gitswarm logs --access " + string(f.Service) + " --since 10m --grep ' (499|5[0-9][0-9]) '"
+	return action(viewUsage, "logs --access", f.Service, "--since 10m --grep ' (499|5[0-9][0-9]) '")
 }
 
 // precedingChange returns, for example, ", 3m after the rollout of 77aa102", or "".

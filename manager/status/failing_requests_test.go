@@ -34,7 +34,7 @@ func TestFailingRequestsAreExplainedAndColorTheirRoute(t *testing.T) {
 				return &swarm.Stack{Services: []swarm.Service{{Name: "web", Replicas: 1}}}, true
 			},
 		}
-		if got := s.failingRequestProblems(); len(got) != 1 || got[0].Text != c.text+began || got[0].Command != c.command {
+		if got := s.failingRequestProblems(); len(got) != 1 || got[0].Text != c.text+began || got[0].Action.command != c.command {
 			t.Errorf("got %+v\nwant %q and %q", got, c.text+began, c.command)
 		}
 		service := Resource{Runtime: RuntimeHealthy}

@@ -22,8 +22,8 @@ func (s Snapshot) incompleteDataProblems(r swarm.StackRecord) (found []Problem) 
 		keep := Option{"adopt", "If the log shows that nothing is missing, keep the data", fmt.Sprintf("gitswarm restart %s --wait", task.Service)}
 		found = append(found, Problem{
 			Code: codeDataIncomplete, Subject: string(r.Name), Service: task.Service, Since: task.Status.Started,
-			Text:    fmt.Sprintf("the first start of %s was cut short, so its data in %s may be incomplete", s.nameOf(task), task.Status.Incomplete),
-			Command: "gitswarm logs " + string(task.Service), Advice: &Advice{[]Option{keep, s.startOverOption(r, task)}},
+			Text:   fmt.Sprintf("the first start of %s was cut short, so its data in %s may be incomplete", s.nameOf(task), task.Status.Incomplete),
+			Action: logs(task.Service), Advice: &Advice{[]Option{keep, s.startOverOption(r, task)}},
 		})
 	}
 	return found

@@ -65,7 +65,7 @@ func (s Snapshot) FloatingIPStatus() *FloatingIP {
 		name := s.Hostname(m.Node)
 		settled = settled || r.Epoch > 0 || r.Role == "" && r.Problem != ""
 		blocked := s.blockedMembers(m.Node, reports)
-		switch inspect := "gitswarm node inspect " + name; {
+		switch inspect := inspectNode(name); {
 		case r.Problem != "" && m.Node == holder:
 			f.add(RuntimeDown, fmt.Sprintf("is on %s, which cannot serve it: %s", name, r.Problem), inspect)
 		case r.Problem != "" && m.Eligible:
@@ -81,10 +81,10 @@ func (s Snapshot) FloatingIPStatus() *FloatingIP {
 	switch member, _ := s.FloatingIP.Member(holder); {
 	case holder != "":
 		if f.Holder = s.Hostname(holder); !member.Eligible && len(f.Standby) == 0 {
-			f.add(RuntimeDegraded, "stays on "+f.Holder+", because no other node can take it", "gitswarm node ls")
+			f.add(RuntimeDegraded, "stays on "+f.Holder+", because no other node can take it", listNodes)
 		}
 	case settled:
-		f.add(RuntimeDown, "has no holder: "+s.whyVacant(reports), "gitswarm node ls")
+		f.add(RuntimeDown, "has no holder: "+s.whyVacant(reports), listNodes)
 	default:
 		f.State = RuntimeUnknown
 	}
@@ -97,8 +97,8 @@ func (s Snapshot) isSettledVoter(node swarm.NodeID) bool {
 	return slices.Contains(f.Voters, node) && (len(f.Outgoing) == 0 || slices.Contains(f.Outgoing, node))
 }
 
-func (f *FloatingIP) add(state Runtime, text, command string) {
-	p := Problem{Code: codeFloatingIPDegraded, Subject: f.Address, Text: "floating IP " + text, Command: command}
+func (f *FloatingIP) add(state Runtime, text string, next Action) {
+	p := Problem{Code: codeFloatingIPDegraded, Subject: f.Address, Text: "floating IP " + text, Command: next.command, Action: next}
 	if state == RuntimeDown {
 		p.Code = codeFloatingIPDown
 	}

@@ -27,19 +27,19 @@ func holdProblem(r swarm.StackRecord) Problem {
 	if r.Head.Content == "" {
 		what += ", which removes the stack,"
 	}
-	problem := Problem{Code: codeCommitHeld, Since: r.Problem.Since, newestCommit: true, Text: what + " is held: " + r.Problem.Text, Command: planCommand}
+	problem := Problem{Code: codeCommitHeld, Since: r.Problem.Since, newestCommit: true, Text: what + " is held: " + r.Problem.Text, Action: Action{Kind: viewPlan, Target: string(r.Name), command: planCommand}}
 	if r.Problem.Hold.Opens.IsZero() {
 		problem.Code = codeCommitWaiting
 	}
 	if hold := r.Problem.Hold; hold.After != "" {
-		problem.Code, problem.Command = codeCommitWaiting, "gitswarm status "+string(hold.After)
+		problem.Code, problem.Action = codeCommitWaiting, action(viewStack, "status", hold.After)
 	}
 	if r.Problem.Hold.Blocked {
 		problem.Code = codeCommitBlocked
 	}
 	// A hold is not checked while its stack is stopped, so the recorded obstacle may be gone.
 	if r.IsStopped() && r.Head.Content != "" && r.Problem.Hold.Opens.IsZero() && r.Problem.Hold.After == "" {
-		problem.Text, problem.Command = what+" is held until the stack starts", "gitswarm start "+string(r.Name)
+		problem.Text, problem.Action = what+" is held until the stack starts", startStack(r.Name)
 	}
 	return problem
 }

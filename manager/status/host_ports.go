@@ -23,7 +23,7 @@ func (s nodeProblems) hostPortProblems() []Problem {
 	var found []Problem
 	for _, text := range slices.Sorted(maps.Keys(nodes)) {
 		names := nodes[text]
-		problem := Problem{Code: codeHTTPPortInUse, Subject: names[0], Text: "cannot serve HTTP routes on " + text, Command: "gitswarm node inspect " + names[0]}
+		problem := Problem{Code: codeHTTPPortInUse, Subject: names[0], Text: "cannot serve HTTP routes on " + text, Action: inspectNode(names[0])}
 		if len(names) > 1 {
 			problem.Text = "and " + FirstFew(names[1:]) + " cannot serve HTTP routes on " + text
 		}

@@ -79,7 +79,7 @@ func (s Snapshot) hostProblems() (found []Problem) {
 func (s Snapshot) hostProblem(node *swarm.Node, f swarm.HostFinding) (Problem, bool) {
 	p := Problem{
 		Code:    cmp.Or(hostCodes[f.Effect], codeHostAtRisk), // a later release may know more effects
-		Subject: cmp.Or(node.Description.Hostname, string(node.ID)), Command: f.Remedy,
+		Subject: cmp.Or(node.Description.Hostname, string(node.ID)), Action: commandOnly(f.Remedy),
 		Text: fmt.Sprintf("fails the %s check: %s", f.Check, f.Text),
 	}
 	switch f.Effect {

@@ -57,7 +57,7 @@ func (s Snapshot) imageChecks() (all []DataCheck) {
 		}
 	}
 	for _, image := range s.imageCopies() {
-		c := DataCheck{Event: swarm.NewsImageAtRisk, Instance: fmt.Sprint(image.Copies), Command: "gitswarm node ls"}
+		c := DataCheck{Event: swarm.NewsImageAtRisk, Instance: fmt.Sprint(image.Copies), action: listNodes}
 		switch {
 		case image.Copies == 0 && image.record.Pushed:
 			c.Text = "no node that is up has this image, so new replicas cannot start until one returns or you push it again"

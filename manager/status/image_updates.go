@@ -83,14 +83,14 @@ func (s Snapshot) imageUpdateProblems() (found []Problem) {
 		}
 	}
 	for _, r := range s.examined() {
-		problem := Problem{Code: codeImageUpdatePending, Stack: r.Name, Subject: string(r.Name), Command: "gitswarm image outdated " + string(r.Name)}
+		problem := Problem{Code: codeImageUpdatePending, Stack: r.Name, Subject: string(r.Name), Action: action(viewImages, "image outdated", r.Name)}
 		source, _ := s.source(r.Source)
 		switch p := proposals[r.Name]; {
 		case detached(r, source): // nothing is updated, and nothing would clear the problem
 			continue
 		case r.Updates.Problem != "":
 			problem.Code, problem.Since, problem.Text = codeImageUpdateFailed, r.Updates.Since, "image updates: "+r.Updates.Problem
-			problem.Command += " --refresh"
+			problem.Action = problem.Action.with("--refresh")
 		case p.Edited:
 			problem.Text = "image updates are paused until this manually edited pull request is merged or closed: " + p.URL
 		case p.Number != 0:

@@ -83,26 +83,26 @@ func (s Snapshot) keyspaceChecks(r swarm.StackRecord) []DataCheck {
 		return nil
 	}
 	k := s.keyspace(r.Name)
-	list := "gitswarm kv ls " + k.Stack
+	list := action(viewKeys, "kv ls", k.Stack)
 
 	size := checkKVLimit(CheckKVSize, k.Size, k.Limits.TotalSize)
 	if size.failing() {
 		size.Text = fmt.Sprintf("its keys use %d%% of the size limit, at which writes fail. Delete keys", 100*k.Size/k.Limits.TotalSize)
-		size.Command = list
+		size.action = list
 		if k.Limits.TotalSize < swarm.MaxKVTotalSize {
-			size.Text += " (see `" + list + "`) or raise the limit"
-			size.Command = fmt.Sprintf("gitswarm cluster set --kv-total-size %dm", (min(2*max(k.Size, k.Limits.TotalSize), swarm.MaxKVTotalSize)+1<<20-1)>>20)
+			size.Text += " (see `" + list.command + "`) or raise the limit"
+			size.action = commandOnly(fmt.Sprintf("gitswarm cluster set --kv-total-size %dm", (min(2*max(k.Size, k.Limits.TotalSize), swarm.MaxKVTotalSize)+1<<20-1)>>20))
 		}
 	}
 	sessions := checkKVLimit(CheckKVSessions, int64(k.Sessions), int64(k.Limits.Sessions))
 	if sessions.failing() {
 		sessions.Text = fmt.Sprintf("it has %d of at most %d key-value sessions. End unused ones (see `gitswarm kv session ls %s`) or raise the limit",
 			k.Sessions, k.Limits.Sessions, k.Stack)
-		sessions.Command = fmt.Sprintf("gitswarm cluster set --kv-sessions %d", 2*max(k.Sessions, k.Limits.Sessions))
+		sessions.action = commandOnly(fmt.Sprintf("gitswarm cluster set --kv-sessions %d", 2*max(k.Sessions, k.Limits.Sessions)))
 	}
 	requests := DataCheck{Kind: CheckKVRequests, Event: swarm.NewsHealthy}
 	if s.Now.Sub(k.LastRejected) < kvRejectionWindow {
-		requests.Event, requests.Command = swarm.NewsKVLimit, list
+		requests.Event, requests.action = swarm.NewsKVLimit, list
 		requests.Text = fmt.Sprintf("the key-value store rejected requests in the last %d minutes", kvRejectionWindow/time.Minute)
 		requests.Cause = shorten.Runes(k.LastReason, 300) // it may quote a key
 	}

@@ -14,7 +14,7 @@ func (s Snapshot) maintenanceProblems() (found []Problem) {
 		if len(names) > 0 {
 			text := fmt.Sprintf("%s is in maintenance mode (routes: %s), so clients get status 503. To end it, %s",
 				endpoint.Service.Name(), FirstFew(names), endMaintenance)
-			found = append(found, Problem{Code: codeRouteMaintenance, Service: endpoint.Service, Subject: string(endpoint.Service.Stack()), Text: text, Command: "gitswarm route ls"})
+			found = append(found, Problem{Code: codeRouteMaintenance, Service: endpoint.Service, Subject: string(endpoint.Service.Stack()), Text: text, Action: listRoutes})
 		}
 	}
 	return found

@@ -22,7 +22,7 @@ func (s Snapshot) movedTagProblems() []Problem {
 		}
 		if moved := s.movedTags(content); len(moved) > 0 && !s.newestImagesFailed(r) {
 			text := fmt.Sprintf("a newer image is available for %s", FirstFew(moved))
-			found = append(found, Problem{Code: codeImageOutdated, Stack: r.Name, Subject: string(r.Name), Text: text, Command: fmt.Sprintf("gitswarm restart %s --pull", r.Name)})
+			found = append(found, Problem{Code: codeImageOutdated, Stack: r.Name, Subject: string(r.Name), Text: text, Action: updateImages(r.Name)})
 		}
 	}
 	return found

@@ -25,6 +25,7 @@ func TestMovedTagIsReportedWithRemedy(t *testing.T) {
 		if wantProblem := (Problem{
 			ID: "image-outdated:shop", Code: codeImageOutdated, Severity: Info, Stack: "shop",
 			Kind: "HOLD", Subject: "shop", Text: "a newer image is available for web:1", Command: "gitswarm restart shop --pull",
+			Action: updateImages("shop"),
 		}); want == 1 && problems[0] != wantProblem {
 			t.Errorf("unexpected problem %+v", problems[0])
 		}

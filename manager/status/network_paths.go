@@ -80,7 +80,7 @@ func (s Snapshot) pathProblems() []Problem {
 	for at, names := range peers {
 		slices.Sort(names)
 		text := fmt.Sprintf("cannot exchange container traffic with %s: %s", strings.ReplaceAll(FirstFew(names), ";", ","), at.text)
-		found = append(found, Problem{Code: codePathBlocked, Subject: at.node, Text: text, Command: "gitswarm node inspect " + at.node})
+		found = append(found, Problem{Code: codePathBlocked, Subject: at.node, Text: text, Action: inspectNode(at.node)})
 	}
 	slices.SortFunc(found, func(a, b Problem) int { return cmp.Or(cmp.Compare(a.Subject, b.Subject), cmp.Compare(a.Text, b.Text)) })
 	return found
@@ -233,7 +233,7 @@ func (s Snapshot) overlapProblems() []Problem {
 			subject += fmt.Sprintf(" (also on %d more)", more)
 		}
 		found = append(found, Problem{
-			Code: codeSubnetOverlap, Subject: s.Hostname(nodes[text][0]), Command: "gitswarm network ls",
+			Code: codeSubnetOverlap, Subject: s.Hostname(nodes[text][0]), Action: commandOnly("gitswarm network ls"),
 			Text: fmt.Sprintf("%s overlaps network %s, which makes those addresses unreachable. Rename the network to give it a new subnet", subject, FirstFew(overlapping)),
 		})
 	}

@@ -19,5 +19,5 @@ func (s nodeProblems) copyProblem(node swarm.Node) []Problem {
 	}
 	name := s.Hostname(node.ID)
 	text := fmt.Sprintf("a clone of this node on %s (%s) was rejected. On the clone, run `gitswarm leave --force` and join again", c.Hostname, c.Address)
-	return []Problem{{Code: codeNodeCloned, Subject: name, Text: text, Command: "gitswarm node inspect " + name}}
+	return []Problem{{Code: codeNodeCloned, Subject: name, Text: text, Action: inspectNode(name)}}
 }

@@ -51,33 +51,33 @@ func (s Snapshot) healthProblems() (found []Problem) {
 			continue
 		}
 		health, name := node.Description.Health, cmp.Or(node.Description.Hostname, string(node.ID))
-		add := func(code Code, text, command string) {
-			found = append(found, Problem{Code: code, Subject: name, Node: name, Text: text, Command: command})
+		add := func(code Code, text string, next Action) {
+			found = append(found, Problem{Code: code, Subject: name, Node: name, Text: text, Action: next})
 		}
 		if code, text := diskProblem(node.Description); code != "" {
-			cause, command := s.diskAdvice(node)
+			cause, next := s.diskAdvice(node)
 			if cause != "" {
 				text += ": " + cause
 			} else {
 				text += ". A full disk stops a manager and makes image pulls fail"
 			}
-			add(code, text, command)
+			add(code, text, next)
 		}
 		if health.LowMemory {
-			add(codeMemoryLow, "is low on memory, so the kernel may kill containers", "gitswarm stats")
+			add(codeMemoryLow, "is low on memory, so the kernel may kill containers", action(viewNode, "stats", ""))
 		}
 		if skew := health.ClockOffset - clock; measuresClock(node) && skew.Abs() >= max(minClockSkew, clock.Abs()/4) {
-			add(codeClockSkew, skewText(skew), "")
+			add(codeClockSkew, skewText(skew), Action{})
 		}
 		if health.ManagerError != "" && node.Role == swarm.RoleManager {
 			text := "its manager failed to start: " + health.ManagerError + "; " + nodeProblems{s}.quorumSummary()
-			add(codeManagerFailed, text, "gitswarm node inspect "+name)
+			add(codeManagerFailed, text, inspectNode(name))
 		}
 		switch health.BuildThrottle {
 		case swarm.ThrottledCPU:
-			add(codeBuildThrottled, "a build is throttled, because the node's CPUs are busy", "gitswarm cluster set --build-nodes LABEL")
+			add(codeBuildThrottled, "a build is throttled, because the node's CPUs are busy", commandOnly("gitswarm cluster set --build-nodes LABEL"))
 		case swarm.ThrottledDisk:
-			add(codeBuildThrottled, "a build is throttled, because services commit to the node's disk", "gitswarm cluster set --build-write-rate RATE")
+			add(codeBuildThrottled, "a build is throttled, because services commit to the node's disk", commandOnly("gitswarm cluster set --build-write-rate RATE"))
 		}
 	}
 	return found

@@ -42,7 +42,7 @@ func (s nodeProblems) unknownNodes() []Problem {
 	if len(unknown) > 1 {
 		text += fmt.Sprintf(" (+%d more)", len(unknown)-1)
 	}
-	return []Problem{{Code: codeNodeUnknown, Subject: s.Hostname(unknown[0].ID), Text: text, Command: "gitswarm node ls"}}
+	return []Problem{{Code: codeNodeUnknown, Subject: s.Hostname(unknown[0].ID), Text: text, Action: listNodes}}
 }
 
 // rejectionTTL is how long status keeps reporting that a node failed to prepare a task. It is
@@ -87,7 +87,7 @@ func (s Snapshot) rejectionProblems() []Problem {
 	for _, id := range slices.Sorted(maps.Keys(texts)) {
 		slices.Sort(texts[id])
 		name := s.Hostname(id)
-		found = append(found, Problem{Code: codeTaskRejected, Subject: name, Text: "could not start " + FirstFew(texts[id]), Command: "gitswarm node ps " + name + " -a"})
+		found = append(found, Problem{Code: codeTaskRejected, Subject: name, Text: "could not start " + FirstFew(texts[id]), Action: action(viewNode, "node ps", name, "-a")})
 	}
 	return found
 }
@@ -114,34 +114,31 @@ func rejectedByNode(task swarm.Task) bool {
 	return task.Status.State == swarm.TaskRejected && task.Status.Cause == swarm.CauseEnvironment && task.Excused == ""
 }
 
-// downNode reports a node that is down, for example "w2 down for 4m; 11/12 tasks rescheduled".
+// downNode reports a node that is down, for example "m3 down for 4m; 2 of 3 managers left, 0 more can fail; 11/12
+// tasks rescheduled". The text of unknown length comes last, so that shortening it loses no count. Why a replica
+// has not moved is left to its stack's problem.
 func (s nodeProblems) downNode(node swarm.Node) Problem {
-	lost, moved, waiting := s.displacedFrom(node.ID)
 	name := s.Hostname(node.ID)
 	text := fmt.Sprintf("down for %s", Ago(s.Now.Sub(node.Since)))
-	if node.Description.Lacks != "" {
-		text += ": cannot run containers: " + node.Description.Lacks
-	}
-	if lost > 0 {
-		text += fmt.Sprintf("; %d/%d tasks rescheduled", moved, lost)
-	}
-	if len(waiting) > 0 {
-		text += "; " + FirstFew(waiting)
-	}
 	if node.Role == swarm.RoleManager {
 		text += "; " + s.quorumSummary()
+	}
+	if lost, moved := s.displacedFrom(node.ID); lost > 0 {
+		text += fmt.Sprintf("; %d/%d tasks rescheduled", moved, lost)
+	}
+	if node.Description.Lacks != "" {
+		text += "; cannot run containers: " + node.Description.Lacks
 	}
 	code := codeNodeDown
 	if node.Availability == swarm.NodeDrained {
 		code = codeNodeOff
 	}
-	return Problem{Code: code, Since: node.Since, Subject: name, Text: text, Command: "gitswarm node inspect " + name}
+	return Problem{Code: code, Since: node.Since, Subject: name, Text: text, Action: inspectNode(name)}
 }
 
 // displacedFrom counts the replicas that were on a node that is down, and how many of them now run
-// on another node. It also returns the reasons why the others have not moved. Global services are
-// not counted, because they never move.
-func (s nodeProblems) displacedFrom(node swarm.NodeID) (lost, moved int, waiting []string) {
+// on another node. Global services are not counted, because they never move.
+func (s nodeProblems) displacedFrom(node swarm.NodeID) (lost, moved int) {
 	wasOnNode := func(t swarm.Task) bool {
 		return t.Node == node && t.Status.State.Live() && (t.Desired <= swarm.DesiredRun || t.Excused != "")
 	}
@@ -162,12 +159,10 @@ func (s nodeProblems) displacedFrom(node swarm.NodeID) (lost, moved int, waiting
 			successors := history[slices.IndexFunc(history, func(t swarm.Task) bool { return t.ID == task.ID })+1:]
 			if slices.ContainsFunc(successors, runsElsewhere) {
 				moved++
-			} else if reason := s.Complaint(successors); reason != "" {
-				waiting = append(waiting, reason)
 			}
 		}
 	}
-	return lost, moved, waiting
+	return lost, moved
 }
 
 // quorumSummary describes the remaining fault tolerance, for example "2 of 3 managers left, 0 more
@@ -204,7 +199,7 @@ func (s nodeProblems) drainProblem(node swarm.Node) []Problem {
 	if waits := s.jobWaits(node.ID); len(waits) > 0 {
 		text += ". " + FirstFew(waits)
 	}
-	return []Problem{{Code: codeNodeDraining, Subject: subject, Text: text, Command: "gitswarm node ps " + subject}}
+	return []Problem{{Code: codeNodeDraining, Subject: subject, Text: text, Action: action(viewNode, "node ps", subject)}}
 }
 
 // portProblem reports published ports that another process on the node is listening on. This can

@@ -35,7 +35,11 @@ func New(s Snapshot) Status {
 		}
 	}
 	for _, source := range s.Sources {
-		page.Sources = append(page.Sources, s.withWindow(SourceOf(source, s.Stacks), source))
+		view := s.withWindow(SourceOf(source, s.Stacks), source)
+		if _, _, reading := s.readingProblem(source.ID); reading && view.Sync == Synced {
+			view.Sync = Waiting
+		}
+		page.Sources = append(page.Sources, view)
 	}
 
 	page.Images = s.imageCopies()
@@ -73,6 +77,7 @@ func (s Snapshot) StackOf(r swarm.StackRecord) Stack {
 	if stack.Runtime == RuntimeHealthy && slices.ContainsFunc(s.crashProblems(r), func(p Problem) bool { return p.Code == codeCrashLoop }) {
 		stack.Runtime = RuntimeDegraded // it is between two crashes
 	}
+	stack.Actions, stack.Next = stackActions(r, stack), nextAction(r, stack)
 	return stack
 }
 

@@ -130,6 +130,9 @@ type Stack struct {
 	Volumes []Protection `json:"volumes,omitempty" doc:"volumes with backups, a standby copy or a restore"`
 
 	KV bool `json:"kv,omitempty" doc:"the stack has keys or can use the key-value store"`
+
+	Actions []ActionKind `json:"actions,omitempty" enum:"start,retry,resume,restart,update-images,scale,suspend,rollback,stop" doc:"the operations that apply in its current state"`
+	Next    Action       `json:"next,omitzero" required:"false" doc:"what it needs from an operator, if anything"`
 }
 
 // Service is a service as users see it.
@@ -224,6 +227,7 @@ type Source struct {
 	Seen        time.Time `json:"seen" doc:"when the repository last responded"`
 	Problem     string    `json:"problem,omitempty"`
 	Since       time.Time `json:"since" doc:"when the problem began"`
+	Sync        Sync      `json:"sync" enum:"synced,waiting,suspended,failed" doc:"waiting for its first commit, an approval, or a commit to be read"`
 	Approved    bool      `json:"approved"`
 	Suspended   string    `json:"suspended,omitempty"`
 	Credential  bool      `json:"credential" doc:"a credential is stored; it is never shown"`

@@ -37,7 +37,7 @@ func (s Snapshot) mtuProblems() (found []Problem) {
 	for _, id := range slices.Sorted(maps.Keys(limits)) {
 		text := fmt.Sprintf("packets of more than %d bytes to or from it are dropped. Lower the MTU of network %s: "+
 			"driver_opts: {com.docker.network.driver.mtu: %[1]d}", limits[id], FirstFew(networks[id]))
-		found = append(found, Problem{Code: codePathMTU, Subject: s.Hostname(id), Text: text, Command: "gitswarm network ls"})
+		found = append(found, Problem{Code: codePathMTU, Subject: s.Hostname(id), Text: text, Action: commandOnly("gitswarm network ls")})
 	}
 	return found
 }

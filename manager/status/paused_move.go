@@ -10,9 +10,9 @@ import (
 // pausedMoveProblems reports a service that another stack has stopped for a paused rollout, and that does not
 // serve there either.
 func (s Snapshot) pausedMoveProblems(r swarm.StackRecord) []Problem {
-	command := "gitswarm rollback " + string(r.Name)
+	next := rollBack(r.Name)
 	if r.Healthy.Content == "" {
-		command = "gitswarm stop " + string(r.Name)
+		next = stopStack(r.Name)
 	}
 	for _, giver := range s.Stacks {
 		if giver.Joint.StalledBy != r.Name || !giver.Joint.MayReturn() {
@@ -20,7 +20,7 @@ func (s Snapshot) pausedMoveProblems(r swarm.StackRecord) []Problem {
 		}
 		if name := s.downAfterMove(giver, r); name != "" {
 			return []Problem{{
-				Code: codeStackDegraded, Subject: string(r.Name), Service: swarm.NewServiceID(r.Name, name), Command: command,
+				Code: codeStackDegraded, Subject: string(r.Name), Service: swarm.NewServiceID(r.Name, name), Action: next,
 				Text: fmt.Sprintf("%s is down because its move is paused; push a fix, or return it to stack %s", name, giver.Name),
 			}}
 		}

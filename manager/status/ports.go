@@ -14,7 +14,11 @@ import (
 type PublishedPort struct {
 	Text   string `json:"text" example:"127.0.0.1:8080->80/tcp (loopback)"`
 	Public bool   `json:"public" doc:"other hosts can connect to it"`
+
+	HTTPPort uint16 `json:"httpPort,omitempty" doc:"the published number, if every node listens on it and the container's port usually serves HTTP"`
 }
+
+var usualHTTPPorts = []uint16{80, 3000, 4000, 5000, 8000, 8080}
 
 // PortOf describes a port. All output for people uses it, so that a loopback port never looks like a
 // public one.
@@ -35,7 +39,12 @@ func PortOf(port swarm.Port) PublishedPort {
 		host = "[" + host + "]"
 	}
 	text := fmt.Sprintf("%s:%s->%d/%s (%s)", host, number, port.Target, cmp.Or(port.Protocol, swarm.TCP), reach)
-	return PublishedPort{Text: text, Public: !address.IsLoopback()}
+	view := PublishedPort{Text: text, Public: !address.IsLoopback()}
+	everywhere := host == "0.0.0.0" && !port.Host
+	if everywhere && cmp.Or(port.Protocol, swarm.TCP) == swarm.TCP && slices.Contains(usualHTTPPorts, port.Target) {
+		view.HTTPPort = port.Published
+	}
+	return view
 }
 
 // PortsText returns a service's ports for people. It omits the addresses if an earlier release,

@@ -60,7 +60,7 @@ func (s Snapshot) preStartProblems(r swarm.StackRecord) []Problem {
 		}
 		if slices.ContainsFunc(tasks, waits) && !slices.ContainsFunc(tasks, newer) {
 			text := step.Run.Step + " failed and will be retried: " + cmp.Or(step.Excused, step.Status.Summary()) + s.restoredDataHint(r, step)
-			return []Problem{{Code: codePreStartFailed, Service: step.Service, Subject: string(r.Name), Text: text, Command: "gitswarm logs " + string(step.ID)}}
+			return []Problem{{Code: codePreStartFailed, Service: step.Service, Subject: string(r.Name), Text: text, Action: logs(step.ID)}}
 		}
 	}
 	return nil
@@ -77,7 +77,7 @@ func (s Snapshot) oneShotProblem(r swarm.StackRecord, task swarm.Task) (Problem,
 	}
 	hint := s.restoredDataHint(r, task)
 	text := task.Service.Name() + " failed: " + task.Status.Summary() + hint
-	problem := Problem{Code: codePreStartFailed, Service: task.Service, Subject: string(r.Name), Text: text, Command: "gitswarm logs " + string(task.ID)}
+	problem := Problem{Code: codePreStartFailed, Service: task.Service, Subject: string(r.Name), Text: text, Action: logs(task.ID)}
 	return problem, hint != "" && !slices.ContainsFunc(s.Tasks[r.Name], ended)
 }
 

@@ -14,12 +14,13 @@ import (
 // UI all present the same list of problems.
 //
 // A function that derives a problem sets Code, Subject and Text, and whichever of the optional fields it knows.
-// The list fills in ID, Kind and Severity.
+// The list fills in ID, Kind and Severity, and Command from Action.
 type Problem struct {
 	Kind    string `json:"kind" enum:"NODE,GIT,FAIL,DENY,DOWN,WARN,ASK,WAIT,HOLD,ROLL"`
 	Subject string `json:"subject" doc:"a stack, node, source, volume or domain"`
 	Text    string `json:"text"`
 	Command string `json:"command,omitempty" doc:"suggested command to run next"`
+	Action  Action `json:"action,omitzero" required:"false" doc:"the command in structured form; absent if it needs a terminal"`
 
 	Environment string `json:"environment,omitempty" doc:"present if the subject is a source"`
 
@@ -117,8 +118,9 @@ func (p *Problem) complete() {
 	definition := p.Code.Definition()
 	p.ID, p.Kind, p.Severity = problemID(p.Code, p.Subject), definition.Kind, definition.Severity
 	if slices.Contains([]Code{codeCommitWaiting, codeBuildBlocked, codeTaskRejected}, p.Code) {
-		p.Command = cmp.Or(pulllimit.Command(p.Text), p.Command)
+		p.Action = cmp.Or(commandOnly(pulllimit.Command(p.Text)), p.Action)
 	}
+	p.Command = cmp.Or(p.Action.command, p.Command)
 	if p.Service != "" {
 		p.Stack = p.Service.Stack()
 	}
@@ -180,7 +182,7 @@ func (s Snapshot) sourceProblems() []Problem {
 }
 
 func sourceProblem(source swarm.Source, now time.Time) (Problem, bool) {
-	problem := Problem{Subject: string(source.ID), Command: "gitswarm source inspect " + string(source.ID)}
+	problem := Problem{Subject: string(source.ID), Action: inspectSource(source.ID)}
 	switch {
 	case source.Suspended != "":
 		problem.Code, problem.Text = codeSourceSuspended, "source suspended: "+source.Suspended

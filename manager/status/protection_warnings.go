@@ -18,9 +18,9 @@ func (s Snapshot) ProtectionWarnings(stack *swarm.Stack) []swarm.Finding {
 			hasDefault := slices.ContainsFunc(s.BackupTargets, func(t swarm.BackupTarget) bool { return t.Default })
 			switch {
 			case policy.Target != "" && policy.Target != swarm.NoBackupTarget && !s.hasTarget(policy.Target):
-				found = append(found, protectionWarning(service, "backup", "backup target %s does not exist, so no backup would leave the cluster. Run `%s`", policy.Target, addTarget))
+				found = append(found, protectionWarning(service, "backup", "backup target %s does not exist, so no backup would leave the cluster. Run `%s`", policy.Target, addTarget.command))
 			case policy.Incremental && policy.Target == "" && !hasDefault:
-				found = append(found, protectionWarning(service, "backup", "incremental backups need a backup target, and the cluster has no default target. Run `%s`", addTarget))
+				found = append(found, protectionWarning(service, "backup", "incremental backups need a backup target, and the cluster has no default target. Run `%s`", addTarget.command))
 			}
 		}
 		eligible := 0

@@ -36,7 +36,7 @@ func (s Snapshot) receiverProblems() (problems []Problem) {
 	}
 	for _, r := range s.Receivers {
 		problem := Problem{
-			Code: codeReceiverFailing, Subject: "receiver " + r.Name, Since: r.Since, Command: "gitswarm notify test " + r.Name,
+			Code: codeReceiverFailing, Subject: "receiver " + r.Name, Since: r.Since, Action: commandOnly("gitswarm notify test " + r.Name),
 			Text: "keeps failing: " + shorten.Runes(r.Error, maxReceiverError),
 		}
 		if r.Missed > 0 {

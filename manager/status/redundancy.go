@@ -74,7 +74,7 @@ func (s Snapshot) quorumRisks(r swarm.StackRecord, up func(swarm.NodeID) bool) (
 			continue
 		}
 		counts := fmt.Sprintf("%d of %d members are available (missing: %s)", available, len(established), replicaNames(missing))
-		risk := risk{Problem: Problem{Subject: string(r.Name), Stack: r.Name, Command: "gitswarm ps " + string(r.Name)}, services: servicesOf(group.Members)}
+		risk := risk{Problem: Problem{Subject: string(r.Name), Stack: r.Name, Action: action(viewStack, "ps", r.Name)}, services: servicesOf(group.Members)}
 		risk.Cause = s.membersCause(missing)
 		planned := isRolling(r) || s.onlyPlannedStops(r, s.stackOf(r))
 		switch {
@@ -157,11 +157,11 @@ func (p *placedSet) sharing(key, value string, crowd []placedReplica) (risk, boo
 	}
 
 	if !found {
-		r.Text, r.Command = r.Text+". No other node can take a member; add or activate one", "gitswarm node ls"
+		r.Text, r.Action = r.Text+". No other node can take a member; add or activate one", listNodes
 		return r, true
 	}
-	command, note := p.commandFor(move)
-	if r.Command = cmp.Or(command, "gitswarm ps "+string(p.stack)); note != "" {
+	next, note := p.actionFor(move)
+	if r.Action = cmp.Or(next, action(viewStack, "ps", p.stack)); note != "" {
 		r.Text += ". " + note
 	}
 	return r, true

@@ -27,8 +27,8 @@ func (s Snapshot) VolumeMoves(name swarm.StackName) (commands []string) {
 				if !found {
 					break
 				}
-				if command, _ := set.commandFor(m); command != "" {
-					commands = append(commands, command)
+				if next, _ := set.actionFor(m); next.command != "" {
+					commands = append(commands, next.command)
 					set.layout.Add(m.node, -1)
 					set.layout.Add(m.to, +1)
 					taken = append(taken, m.to)
@@ -237,25 +237,25 @@ func (p *placedSet) hasVolumeOn(replica placedReplica, node *swarm.Node) bool {
 	})
 }
 
-// commandFor returns the command that makes a move, and what the user should know first. There is no command
+// actionFor returns the command that makes a move, and what the user should know first. There is no command
 // for data in host directories.
-func (p *placedSet) commandFor(m move) (command, note string) {
+func (p *placedSet) actionFor(m move) (next Action, note string) {
 	name := swarm.SlotName(m.service.Name, m.Slot)
 	_, anonymous := m.service.AnonymousData()
 	switch {
 	case spread.Stateless(m.service):
-		return "gitswarm stack rebalance " + string(p.stack), ""
+		return commandOnly("gitswarm stack rebalance " + string(p.stack)), ""
 	case m.service.WritesFolders():
 		if note = "A move leaves data in host directories behind"; p.hasVolumeHere(m.placedReplica) {
 			break
 		}
-		return "", "No command can move " + name + " with its data; keep the data in a named volume"
+		return Action{}, "No command can move " + name + " with its data; keep the data in a named volume"
 	case !anonymous && !p.hasVolumeHere(m.placedReplica): // its volumes are network shares
-		return "gitswarm restart " + string(m.Service), ""
+		return restart(m.Service), ""
 	}
 	sibling := func(r placedReplica) bool { return r.Service == m.Service && r.Slot != m.Slot && r.node == m.node }
 	if slices.ContainsFunc(p.replicas, sibling) && slices.ContainsFunc(m.service.Task.Mounts, isWholeVolume) {
 		note = "They use the same files, and moving " + name + " gives it a separate copy"
 	}
-	return "gitswarm volume move " + string(p.stack) + "/" + name + " " + p.room.shot.Hostname(m.to.ID), note
+	return commandOnly("gitswarm volume move " + string(p.stack) + "/" + name + " " + p.room.shot.Hostname(m.to.ID)), note
 }

@@ -91,7 +91,7 @@ func TestStatusReportsLostRedundancyWithACommand(t *testing.T) {
 			}
 			continue
 		}
-		if len(problems) != 1 || !strings.Contains(problems[0].Text, c.words) || problems[0].Command != c.command {
+		if len(problems) != 1 || !strings.Contains(problems[0].Text, c.words) || problems[0].Action.command != c.command {
 			t.Errorf("%s: got %+v, want %q and %q", name, problems, c.words, c.command)
 		}
 		if len(conditions) == 0 || conditions[0].Reason != c.reason {

@@ -17,5 +17,5 @@ func (s nodeProblems) apiProblem(node swarm.Node) []Problem {
 		setting = "api_listen in its configuration"
 	}
 	text := fmt.Sprintf("cannot serve the remote API on %s: %s. Free the port, or choose another address with %s", api.Listen, api.Error, setting)
-	return []Problem{{Code: codeAPIPortInUse, Subject: s.Hostname(node.ID), Text: text, Command: "gitswarm cluster inspect"}}
+	return []Problem{{Code: codeAPIPortInUse, Subject: s.Hostname(node.ID), Text: text, Action: commandOnly("gitswarm cluster inspect")}}
 }

@@ -14,11 +14,11 @@ func (s Snapshot) rereadProblems() []Problem {
 		if r.Reread == nil {
 			continue
 		}
-		command := "gitswarm approve " + r.Reread.Plan
+		next := approve(r.Reread.Plan)
 		if r.Reread.Plan == "" {
-			command = "gitswarm inspect " + string(r.Name)
+			next = inspectStack(r.Name)
 		}
-		found = append(found, Problem{Code: codeStackReinterpreted, Stack: r.Name, Subject: string(r.Name), Text: r.Reread.Why, Command: command})
+		found = append(found, Problem{Code: codeStackReinterpreted, Stack: r.Name, Subject: string(r.Name), Text: r.Reread.Why, Action: next})
 	}
 	return found
 }
@@ -30,7 +30,7 @@ func (s Snapshot) forgeProblems() []Problem {
 	for _, source := range s.Sources {
 		for _, feature := range [][2]string{{"commit_status", source.Unreported}, {"pull_requests", source.Unreviewed}} {
 			if key, reason := feature[0], feature[1]; reason != "" {
-				found = append(found, Problem{Code: codeForgeUnavailable, Subject: string(source.ID), Text: key + ": " + reason, Command: "gitswarm source inspect " + string(source.ID)})
+				found = append(found, Problem{Code: codeForgeUnavailable, Subject: string(source.ID), Text: key + ": " + reason, Action: inspectSource(source.ID)})
 			}
 		}
 	}
@@ -54,7 +54,7 @@ func (s Snapshot) skippedFileProblems() []Problem {
 		if len(files) == 1 {
 			text = files[0] + " looks like a stack but was skipped"
 		}
-		found = append(found, Problem{Code: codeFilesSkipped, Subject: string(source.ID), Text: text, Command: "gitswarm source inspect " + string(source.ID)})
+		found = append(found, Problem{Code: codeFilesSkipped, Subject: string(source.ID), Text: text, Action: inspectSource(source.ID)})
 	}
 	return found
 }

@@ -14,7 +14,7 @@ func TestThePageSaysWhatAnUpgradeLeftAsItWas(t *testing.T) {
 		{Name: "wiki"},
 	}}
 	got := shot.rereadProblems()
-	if len(got) != 2 || got[0].Command != "gitswarm approve p-1" || got[1].Command != "gitswarm inspect blog" {
+	if len(got) != 2 || got[0].Action.command != "gitswarm approve p-1" || got[1].Action.command != "gitswarm inspect blog" {
 		t.Errorf("it says %+v", got)
 	}
 }

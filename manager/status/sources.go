@@ -20,10 +20,22 @@ func SourceOf(source swarm.Source, stacks []swarm.StackRecord) Source {
 	if source.Poll > 0 {
 		view.Poll = source.Poll.String()
 	}
+	waits := source.Status.Head == ""
 	for _, stack := range stacks {
 		if stack.Source == source.ID {
 			view.Stacks = append(view.Stacks, string(stack.Name))
+			waits = waits || stack.Problem != nil && stack.Problem.Plan != ""
 		}
+	}
+	switch {
+	case view.Problem != "":
+		view.Sync = Failed
+	case view.Suspended != "":
+		view.Sync = Suspended
+	case waits:
+		view.Sync = Waiting
+	default:
+		view.Sync = Synced
 	}
 	slices.Sort(view.Stacks)
 	return view

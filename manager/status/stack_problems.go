@@ -54,7 +54,7 @@ func (s Snapshot) problemsOf(r swarm.StackRecord, stack Stack) []Problem {
 	if why, command := UndeployedVariables(r, source); stack.Detached && !r.Removing {
 		found = append(found, detachedProblem(r))
 	} else if why != "" && r.Applied.Local() { // an applied stack has its own line
-		found = append(found, Problem{Code: codeVariablesPending, Subject: stack.Name, Text: why, Command: command})
+		found = append(found, Problem{Code: codeVariablesPending, Subject: stack.Name, Text: why, Action: commandOnly(command)})
 	}
 
 	crashes := s.crashProblems(r)
@@ -62,13 +62,13 @@ func (s Snapshot) problemsOf(r swarm.StackRecord, stack Stack) []Problem {
 	settled := stack.Sync != Rolling && stack.Sync != Failed && stack.Sync != Paused
 	first := slices.IndexFunc(stack.Services, lacksReplicas)
 	if settled && !s.awaitsFirstRollout(r) && (stack.Runtime == RuntimeDown || stack.Runtime == RuntimeDegraded) && first >= 0 {
-		problem := Problem{Code: codeStackDegraded, Subject: stack.Name, Text: downText(stack), Command: s.downCommand(stack.Services[first])}
+		problem := Problem{Code: codeStackDegraded, Subject: stack.Name, Text: downText(stack), Action: s.downAction(stack.Services[first])}
 		problem.Since, problem.Cause = s.outageStart(r, stack.Services[first]), s.outageCause(r, stack, crashes)
 		if problem.Service = swarm.ServiceID(stack.Services[first].ID); stack.Runtime == RuntimeDown {
 			problem.Code = codeStackDown
 		}
 		if s.onlyPlannedStops(r, stack) {
-			problem.Code, problem.Cause, problem.Command = codePlannedStop, "", "gitswarm volume ls"
+			problem.Code, problem.Cause, problem.Action = codePlannedStop, "", listVolumes
 			problem.Text = "a service was stopped to back up, restore or move its volume, and starts again by itself"
 		}
 		found = append(found, problem)
@@ -123,10 +123,9 @@ func (s Snapshot) syncProblem(r swarm.StackRecord, stack Stack) (Problem, bool) 
 	if problem, ok := s.handoverProblem(r, stack); ok {
 		return problem, true
 	}
-	name := stack.Name
 	switch stack.Sync {
 	case Rolling:
-		return Problem{Code: codeRolloutRunning, Since: r.Rollout.Began, Text: s.progress(r, stack), Command: promoteCommand(r)}, true
+		return Problem{Code: codeRolloutRunning, Since: r.Rollout.Began, Text: s.progress(r, stack), Action: promote(r)}, true
 	case RolledBack:
 		return s.rolledBackProblem(r, stack), true
 	case Failed:
@@ -135,35 +134,35 @@ func (s Snapshot) syncProblem(r swarm.StackRecord, stack Stack) (Problem, bool) 
 		if !r.Rollout.Turned.IsZero() { // the rollback failed
 			failing = r.Rollout.From
 		}
-		return Problem{Code: codeRolloutFailed, Since: r.Rollout.Over, Text: text, Command: s.logsCommand(r, failing.Revision)}, true
+		return Problem{Code: codeRolloutFailed, Since: r.Rollout.Over, Text: text, Action: s.logsAction(r, failing.Revision)}, true
 	case Paused:
 		if r.Rollout.From.Content == r.Rollout.To.Content { // a rollback would leave the revision that works
 			text := fmt.Sprintf("%s paused: %s", cmp.Or(r.Rollout.Operator, "restart"), r.Rollout.Why)
-			command := "gitswarm retry " + name
+			next := retry(r.Name)
 			if r.Problem != nil { // a retry is for the newest commit, which is blocked
-				command = strings.TrimSuffix("gitswarm restart "+name+"/"+swarm.DeclaredService(failedService(r.Rollout)), "/") + " --wait"
+				next = restart(strings.TrimSuffix(stack.Name+"/"+swarm.DeclaredService(failedService(r.Rollout)), "/")).with("--wait")
 			}
 			unplaced := func(t swarm.Task) bool {
 				return t.Service.Name() == failedService(r.Rollout) && t.Node == "" && t.Status.State.Live()
 			}
 			if slices.ContainsFunc(s.Tasks[r.Name], unplaced) { // another restart would wait for the same node
-				command = "gitswarm ps " + name
+				next = action(viewStack, "ps", r.Name)
 			}
-			return Problem{Code: codeRolloutPaused, Since: r.Rollout.Over, Text: text, Command: command}, true
+			return Problem{Code: codeRolloutPaused, Since: r.Rollout.Over, Text: text, Action: next}, true
 		}
-		command := "gitswarm rollback " + name
+		next := rollBack(r.Name)
 		if r.Healthy.Content == "" { // it would go back to nothing
-			command = s.logsCommand(r, r.Rollout.To.Revision)
+			next = s.logsAction(r, r.Rollout.To.Revision)
 		}
 		text := fmt.Sprintf("%s paused: %s", shortCommit(r.Rollout.To.Revision), r.Rollout.Why)
-		return Problem{Code: codeRolloutPaused, Since: r.Rollout.Over, Text: text, Command: command}, true
+		return Problem{Code: codeRolloutPaused, Since: r.Rollout.Over, Text: text, Action: next}, true
 	case Refused:
 		return refusedProblem(r), true
 	case Suspended:
 		if r.Applied != nil && r.Suspended == "" {
-			return Problem{Code: codeStackSuspended, Text: heldBack(r), Command: r.EndHold()}, true
+			return Problem{Code: codeStackSuspended, Text: heldBack(r), Action: endHold(r)}, true
 		}
-		return Problem{Code: codeStackSuspended, Text: "suspended: " + r.Suspended, Command: "gitswarm stack resume " + name}, r.Suspended != ""
+		return Problem{Code: codeStackSuspended, Text: "suspended: " + r.Suspended, Action: resume(r.Name)}, r.Suspended != ""
 	case Waiting:
 		return waitProblem(r), !awaitsStart(r)
 	}
@@ -188,7 +187,7 @@ func headProblem(r swarm.StackRecord, stack Stack) (Problem, bool) {
 		return waitProblem(r), true
 	case swarm.ProblemApplied:
 		if r.Applied != nil && !stack.Detached { // a detached stack has no commit to resume with
-			return Problem{Code: codeStackSuspended, Text: heldBack(r), Command: r.EndHold()}, true
+			return Problem{Code: codeStackSuspended, Text: heldBack(r), Action: endHold(r)}, true
 		}
 	}
 	return Problem{}, false
@@ -202,7 +201,7 @@ func withAppliedProblem(found []Problem, r swarm.StackRecord, stack Stack) []Pro
 	if !applied || !hidden || slices.ContainsFunc(found, func(p Problem) bool { return p.Code == codeStackSuspended }) {
 		return found
 	}
-	return append(found, Problem{Code: codeStackSuspended, Subject: stack.Name, Text: heldBack(r), Command: r.EndHold()})
+	return append(found, Problem{Code: codeStackSuspended, Subject: stack.Name, Text: heldBack(r), Action: endHold(r)})
 }
 
 func refusedProblem(r swarm.StackRecord) Problem {
@@ -210,7 +209,7 @@ func refusedProblem(r swarm.StackRecord) Problem {
 		return variablesProblem(r, codeCommitRefused, "refused", refusal(r.Problem))
 	}
 	text := fmt.Sprintf("%s refused: %s", shortCommit(r.Head.Revision), refusal(r.Problem))
-	return Problem{Code: codeCommitRefused, Since: r.Problem.Since, newestCommit: true, Text: text, Command: "gitswarm inspect " + string(r.Name)}
+	return Problem{Code: codeCommitRefused, Since: r.Problem.Since, newestCommit: true, Text: text, Action: inspectStack(r.Name)}
 }
 
 // heldBack: "applied by ana: git is down; main@3f2c91a is waiting".
@@ -237,21 +236,21 @@ func (s Snapshot) rolledBackProblem(r swarm.StackRecord, stack Stack) Problem {
 			return problem
 		}
 		text := fmt.Sprintf("%s %s; now running %s", shortCommit(bad), why, runs)
-		command := "gitswarm retry " + stack.Name
+		next := retry(r.Name)
 		if cause := failureBeforeRollback(r, failure); cause != "" {
 			text = fmt.Sprintf("%s %s after it failed: %s; now running %s", shortCommit(bad), why, cause, runs)
-			command = s.logsCommand(r, bad)
+			next = s.logsAction(r, bad)
 		}
 		if r.Preview == nil && r.Head.Variables != Target(r).Variables {
-			text, command = text+" with its earlier variables", "gitswarm var ls "+stack.Name
+			text, next = text+" with its earlier variables", action(viewVariables, "var ls", stack.Name)
 		}
-		return Problem{Code: codeRolledBackManually, Since: r.Rollout.Over, Text: text, Command: command}
+		return Problem{Code: codeRolledBackManually, Since: r.Rollout.Over, Text: text, Action: next}
 	}
 	if onlyVariablesChanged(r) && r.Head.Content != "" {
 		return variablesProblem(r, codeRolledBack, "rolled back", why)
 	}
 	text := fmt.Sprintf("%s rolled back to %s: %s", shortCommit(bad), runs, why)
-	return Problem{Code: codeRolledBack, Since: r.Rollout.Over, Text: text, Command: s.logsCommand(r, bad)}
+	return Problem{Code: codeRolledBack, Since: r.Rollout.Over, Text: text, Action: s.logsAction(r, bad)}
 }
 
 // failureBeforeRollback returns why content that an operator rolled back had failed by itself, or "".
@@ -264,29 +263,29 @@ func failureBeforeRollback(r swarm.StackRecord, q swarm.Quarantined) string {
 }
 
 func waitProblem(r swarm.StackRecord) Problem {
-	inspect := "gitswarm inspect " + string(r.Name)
+	inspect := inspectStack(r.Name)
 	switch {
 	case r.Problem != nil && r.Problem.Kind == swarm.ProblemApproval:
-		command := "gitswarm approve " + r.Problem.Plan
-		why := strings.TrimSuffix(r.Problem.Text, "; run `"+command+"`") // the command is shown next to the text
-		if start, repeats := strings.CutSuffix(why, "run `"+command+"`"); repeats {
+		next := approve(r.Problem.Plan)
+		why := strings.TrimSuffix(r.Problem.Text, "; run `"+next.command+"`") // the command is shown next to the text
+		if start, repeats := strings.CutSuffix(why, "run `"+next.command+"`"); repeats {
 			why = start + "approve it"
 		}
-		return Problem{Code: codeApprovalNeeded, Since: r.Problem.Since, newestCommit: true, Command: command, Text: fmt.Sprintf("%s needs approval: %s", shortCommit(r.Head.Revision), why)}
+		return Problem{Code: codeApprovalNeeded, Since: r.Problem.Since, newestCommit: true, Action: next, Text: fmt.Sprintf("%s needs approval: %s", shortCommit(r.Head.Revision), why)}
 	case r.Held():
 		return holdProblem(r)
 	case r.Problem != nil:
 		text := fmt.Sprintf("%s is waiting: %s", shortCommit(r.Head.Revision), refusal(r.Problem))
-		return Problem{Code: codeCommitWaiting, Since: r.Problem.Since, newestCommit: true, Text: text, Command: inspect}
+		return Problem{Code: codeCommitWaiting, Since: r.Problem.Since, newestCommit: true, Text: text, Action: inspect}
 	case r.Rollout.Why != "":
 		return rolloutWaitProblem(r)
 	}
-	return Problem{Code: codeCommitWaiting, Text: "no revision has been accepted yet", Command: inspect}
+	return Problem{Code: codeCommitWaiting, Text: "no revision has been accepted yet", Action: inspect}
 }
 
 func rolloutWaitProblem(r swarm.StackRecord) Problem {
 	text := fmt.Sprintf("%s is waiting: %s", shortCommit(r.Accepted.Revision), r.Rollout.Why)
-	return Problem{Code: codeCommitWaiting, Since: r.Rollout.Began, Subject: string(r.Name), Text: text, Command: "gitswarm inspect " + string(r.Name)}
+	return Problem{Code: codeCommitWaiting, Since: r.Rollout.Began, Subject: string(r.Name), Text: text, Action: inspectStack(r.Name)}
 }
 
 // refusal is a problem's first finding, or its text.
@@ -334,11 +333,11 @@ func failedService(rollout swarm.Rollout) string {
 	return replica
 }
 
-// logsCommand shows the output of the replica that failed. It names the revision only if a container
+// logsAction shows the output of the replica that failed. It names the revision only if a container
 // of it is known: the replica may never have started, or come from a commit that this one superseded.
-func (s Snapshot) logsCommand(r swarm.StackRecord, revision swarm.Revision) string {
+func (s Snapshot) logsAction(r swarm.StackRecord, revision swarm.Revision) Action {
 	if r.Rollout.FailedBy == "" {
-		return "gitswarm inspect " + string(r.Name)
+		return inspectStack(r.Name)
 	}
 	service := failedService(r.Rollout)
 	id := swarm.NewServiceID(r.Name, service)
@@ -348,11 +347,11 @@ func (s Snapshot) logsCommand(r swarm.StackRecord, revision swarm.Revision) stri
 	}
 	switch {
 	case slices.ContainsFunc(s.Tasks[r.Name], ranRevision):
-		return fmt.Sprintf("gitswarm logs %s --revision %s", id, shortCommit(revision))
+		return revisionLogs(id, revision)
 	case !r.Rollout.Again.IsZero(): // the environment kept it from starting
-		return "gitswarm inspect " + string(r.Name)
+		return inspectStack(r.Name)
 	}
-	return "gitswarm logs " + string(id)
+	return logs(id)
 }
 
 // behindProblems names replicas that still are what they were before a rollout: it
@@ -362,7 +361,7 @@ func behindProblems(stack Stack) []Problem {
 	for _, service := range stack.Services {
 		if behind := service.Replicas.Well - service.Current.Well; behind > 0 && service.Message != "" {
 			text := fmt.Sprintf("%s: %d of %d replicas not replaced: %s", swarm.ServiceID(service.ID).Name(), behind, service.Replicas.Of, service.Message)
-			found = append(found, Problem{Code: codeReplicasOutdated, Service: swarm.ServiceID(service.ID), Subject: stack.Name, Text: text, Command: "gitswarm logs " + service.ID})
+			found = append(found, Problem{Code: codeReplicasOutdated, Service: swarm.ServiceID(service.ID), Subject: stack.Name, Text: text, Action: logs(service.ID)})
 		}
 	}
 	return found
@@ -390,9 +389,9 @@ func downText(stack Stack) string {
 	return FirstFew(texts)
 }
 
-// downCommand returns the command that shows why a service lacks replicas. A replica that is
+// downAction returns the command that shows why a service lacks replicas. A replica that is
 // unscheduled, or whose node is down, has no logs to read.
-func (s Snapshot) downCommand(service Service) string {
+func (s Snapshot) downAction(service Service) Action {
 	id := swarm.ServiceID(service.ID)
 	hasNoLogs := func(task swarm.Task) bool {
 		unscheduled := task.Node == "" && task.Status.Message != "" && task.Desired <= swarm.DesiredRun
@@ -400,9 +399,9 @@ func (s Snapshot) downCommand(service Service) string {
 	}
 	switch {
 	case service.Replicas.Well >= service.Replicas.Of: // a network path is blocked
-		return "gitswarm status"
+		return commandOnly("gitswarm status")
 	case slices.ContainsFunc(s.Tasks[id.Stack()], hasNoLogs):
-		return "gitswarm ps " + service.ID
+		return action(viewStack, "ps", service.ID)
 	}
-	return "gitswarm logs " + service.ID
+	return logs(service.ID)
 }

@@ -24,7 +24,7 @@ func TestStackInDockerSuggestsMigrationCommand(t *testing.T) {
 		}, runningTask("aaaa", swarm.TaskHealthy))
 		snap.Now = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 		problems := New(snap).Problems
-		if len(problems) != 1 || problems[0].Command != want {
+		if len(problems) != 1 || problems[0].Action.command != want {
 			t.Errorf("got problems %+v, want command %s", problems, want)
 		}
 		if outcome, _ := problemOutcome(snap.Stacks[0]); !strings.HasSuffix(outcome.Text, "→ "+want) {
@@ -39,10 +39,10 @@ func TestLogsCommandNamesFailedService(t *testing.T) {
 		task := swarm.Task{Service: swarm.NewServiceID("shop", want), Node: "n1", Revision: "main@sha1:0123456789"}
 		task.Status.State = swarm.TaskFailed
 		snap := Snapshot{Tasks: map[swarm.StackName][]swarm.Task{"shop": {task}}}
-		if got := snap.logsCommand(record, "main@sha1:9876543210"); got != "gitswarm logs shop/"+want {
+		if got := snap.logsAction(record, "main@sha1:9876543210").command; got != "gitswarm logs shop/"+want {
 			t.Errorf("%s, taken over by a later commit: %s", failedBy, got)
 		}
-		if got := snap.logsCommand(record, task.Revision); got != "gitswarm logs shop/"+want+" --revision 0123456" {
+		if got := snap.logsAction(record, task.Revision).command; got != "gitswarm logs shop/"+want+" --revision 0123456" {
 			t.Errorf("%s: %s", failedBy, got)
 		}
 	}

@@ -58,7 +58,7 @@ func (s Snapshot) stoppedProblem(r swarm.StackRecord) Problem {
 	}
 	if slices.ContainsFunc(s.Restores, willStart) {
 		text := "stopped " + s.age(r.Stop.At) + " ago to restore its volumes, and starts again by itself"
-		return Problem{Code: codeStackStopped, Since: r.Stop.At, Subject: string(r.Name), Text: text, Command: "gitswarm volume restore " + string(r.Name) + " --cancel"}
+		return Problem{Code: codeStackStopped, Since: r.Stop.At, Subject: string(r.Name), Text: text, Action: commandOnly("gitswarm volume restore " + string(r.Name) + " --cancel")}
 	}
 	text := "stopped " + s.age(r.Stop.At) + " ago"
 	if r.Stop.By != "" {
@@ -67,7 +67,7 @@ func (s Snapshot) stoppedProblem(r swarm.StackRecord) Problem {
 	if awaitsStart(r) {
 		text += "; " + shortCommit(Target(r).Revision) + " is deployed when it starts"
 	}
-	return Problem{Code: codeStackStopped, Since: r.Stop.At, Subject: string(r.Name), Text: text, Command: "gitswarm start " + string(r.Name)}
+	return Problem{Code: codeStackStopped, Since: r.Stop.At, Subject: string(r.Name), Text: text, Action: startStack(r.Name)}
 }
 
 // judgeStopped ends a wait for a stopped stack. A wait for the whole cluster ignores the stack

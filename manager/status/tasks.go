@@ -22,6 +22,7 @@ type Task struct {
 	Since    time.Time  `json:"since"`
 	Created  time.Time  `json:"created"`
 	Started  *time.Time `json:"started,omitempty"`
+	Ended    *time.Time `json:"ended,omitempty" doc:"absent until the task has reached a final state"`
 	Exit     *int       `json:"exit,omitempty"`
 	Message  string     `json:"message,omitempty"`
 	Excused  string     `json:"excused,omitempty"`
@@ -76,6 +77,9 @@ func (s Snapshot) taskOf(task swarm.Task) Task {
 		Since: task.Status.Since, Created: task.Created, Started: optionalTime(task.Status.Started),
 		Exit: task.Status.Exit, Excused: task.Excused,
 		Pulled: task.Status.Pulled, OOM: task.Status.OOM, Restarts: task.Restarts, Replaces: string(task.Replaces),
+	}
+	if !task.Status.State.Live() {
+		view.Ended = &task.Status.Since
 	}
 	if task.Run != nil {
 		view.RunBy = cmp.Or(task.Run.By, task.Run.Step, "schedule")

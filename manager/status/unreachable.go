@@ -67,5 +67,5 @@ func (s nodeProblems) unservedProblem(node swarm.Node) []Problem {
 	name := s.Hostname(node.ID)
 	text := fmt.Sprintf("does not serve %s: %s. Run the following on %s", FirstFew(names), unserved.Reason, name)
 	affected := &origin{reason: "unserved", services: unserved.Services}
-	return []Problem{{Code: codeNodeUnserved, Subject: name, Text: text, Command: "gitswarm doctor", origin: affected}}
+	return []Problem{{Code: codeNodeUnserved, Subject: name, Text: text, Action: commandOnly("gitswarm doctor"), origin: affected}}
 }

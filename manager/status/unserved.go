@@ -68,6 +68,6 @@ func (s Snapshot) unserved(r swarm.StackRecord, service swarm.Service, recent ti
 	u.Starting = u.Starting && !failed
 	count := s.count(r, service, tasks)
 	u.Text = cmp.Or(count.message, FirstFew(count.waits), "it is starting")
-	u.Command = s.downCommand(Service{ID: string(u.Service), Replicas: Count{count.healthy, count.wanted}})
+	u.Command = s.downAction(Service{ID: string(u.Service), Replicas: Count{count.healthy, count.wanted}}).command
 	return u, count.runtime() != RuntimeHealthy || count.restarted || u.Starting
 }

@@ -21,7 +21,7 @@ func variablesProblem(r swarm.StackRecord, code Code, outcome, why string) Probl
 	if code == codeRolledBack && quarantined(r, r.Healthy) && slices.ContainsFunc(r.History, ranBefore) {
 		text = fmt.Sprintf("rollback of change (%s) failed: %s", r.Healthy.Subject, why)
 	}
-	return Problem{Code: code, newestCommit: code == codeCommitRefused, Text: text, Command: "gitswarm var revert " + string(r.Name)}
+	return Problem{Code: code, newestCommit: code == codeCommitRefused, Text: text, Action: action(viewVariables, "var revert", r.Name)}
 }
 
 // ranInstead reports whether an earlier commit was deployed with the current variables, because the

@@ -19,7 +19,8 @@ func (s Snapshot) volumeProblems() []Problem {
 		if view := s.VolumeOf(volume); len(view.Services) > 0 {
 			problem := Problem{Code: codeVolumeFaulty, Stack: swarm.ServiceID(view.Services[0]).Stack(), Node: view.Hostname, Subject: view.ID}
 			problem.origin = &origin{reason: "volume_" + string(volume.Fault), services: s.references().Services(volume.ID)}
-			problem.Text, problem.Command, problem.Advice = s.volumeRemedy(volume)
+			problem.Action = inspectVolume(view.ID) // the volume's page offers every option
+			problem.Text, problem.Action.command, problem.Advice = s.volumeRemedy(volume)
 			problem.Text = "on " + view.Hostname + " " + volume.Fault.Describe() + ". " + problem.Text
 			found = append(found, problem)
 		}
@@ -81,7 +82,7 @@ func (s Snapshot) UnrecordedVolumes() []Volume {
 			if disk.Stamp.UID != "" && !recorded[copyKey{disk.ID, node.ID}] {
 				found = append(found, Volume{
 					ID: s.shown(disk.ID), Node: string(node.ID), Hostname: s.Hostname(node.ID), Created: disk.Stamp.Created,
-					UID: disk.Stamp.UID, Generation: disk.Stamp.Generation, Unrecorded: true, Size: s.sizeOf(disk.ID, node.ID),
+					UID: disk.Stamp.UID, Generation: disk.Stamp.Generation, Unrecorded: true, State: "unrecorded", Size: s.sizeOf(disk.ID, node.ID),
 				})
 			}
 		}

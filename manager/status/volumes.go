@@ -14,6 +14,7 @@ type Volume struct {
 	ID       string     `json:"id"`
 	Node     string     `json:"node"`
 	Hostname string     `json:"hostname,omitempty"`
+	State    string     `json:"state" doc:"ok, no-copy, unused, copying, down, restoring, failover, old-copy, unrecorded, its fault, or the first problem of its protection"`
 	Created  time.Time  `json:"created"`
 	Orphan   *time.Time `json:"orphan,omitempty" doc:"when its stack was removed"`
 	Keys     int        `json:"keys,omitempty" doc:"keys of the removed stack, which are deleted with its last volume"`
@@ -161,7 +162,34 @@ func (s Snapshot) volumeOf(volume swarm.KeptVolume, references *ownership.Refere
 	if volume.Moved() {
 		view.Services, view.Unused, view.Removal = nil, true, optionalTime(volume.Move.Ended.Add(swarm.MovedKept))
 	}
+	view.State = s.volumeState(volume, view)
 	return view
+}
+
+// volumeState sums a copy up in one word, choosing what matters most.
+func (s Snapshot) volumeState(volume swarm.KeptVolume, view Volume) string {
+	protection := cmp.Or(view.Protection, &Protection{})
+	switch {
+	case !volume.Current():
+		return "old-copy"
+	case view.Standby != nil && view.Standby.FailingOver:
+		return "failover"
+	case protection.Restore != nil && protection.Restore.Step != "":
+		return "restoring"
+	case volume.Node != "" && !s.there(volume.Node):
+		return "down"
+	case view.Fault != "":
+		return view.Fault
+	case view.Move != nil && view.Move.Ended == nil:
+		return "copying"
+	case view.Orphan != nil || view.Unused:
+		return "unused"
+	case len(protection.Problems) > 0:
+		return string(protection.Problems[0])
+	case protection.Newest != nil || view.Mounts != "":
+		return "ok"
+	}
+	return "no-copy"
 }
 
 func (s Snapshot) standbyOf(volume swarm.KeptVolume) *StandbyCopy {

@@ -243,7 +243,7 @@ func problemOutcome(r swarm.StackRecord) (Outcome, bool) {
 		return refusedOutcome(r), true
 	case swarm.ProblemApproval:
 		problem := waitProblem(r)
-		return Outcome{CodeHeld, "approval", fmt.Sprintf("%s: %s → %s", r.Name, problem.Text, problem.Command)}, true
+		return Outcome{CodeHeld, "approval", fmt.Sprintf("%s: %s → %s", r.Name, problem.Text, problem.Action.command)}, true
 	case swarm.ProblemHeld:
 		return holdOutcome(r)
 	case swarm.ProblemApplied:
