@@ -56,6 +56,7 @@ func TestDeadNode(t *testing.T) {
 	on("stacks/store", "graph cards show whole domains and tags", testGraphCards)
 	on("stacks/store", "a replica shows one line of a traceback", testTraceback)
 	on("stacks/store", "a stack has its variables, volumes and cron jobs", testStackTabs)
+	on("stacks/store/variables", "several variables are edited in one request", testVariableEditor)
 	on("machines/m3", "its page predicts no failure", func(v *visitor) {
 		v.waitFor(".tasks", "store/db.1")
 		v.expectNone("node", ".outage, main .word.good")
@@ -64,7 +65,8 @@ func TestDeadNode(t *testing.T) {
 
 func testOneProblem(v *visitor) {
 	v.atBothWidths(func() {
-		v.waitReadable(`[data-code="node-down"] > .problem`, "m3 down")
+		v.waitReadable(`[data-code="node-down"] > .problem`, "0 more can fail")
+		v.wait(stepTimeout, `!document.querySelector("[data-code=node-down] .headline").innerText.includes("cannot start")`)
 		v.waitReadable(".headline", "api.1 exited 1 after 2s")
 		v.wait(stepTimeout, `((first) => first.innerText === "Recover volume" && first.getBoundingClientRect().bottom < innerHeight)(
 			document.querySelector("[data-code=node-down] ul .action"))`)
@@ -122,11 +124,6 @@ func testStackTabs(v *visitor) {
 	v.waitFor(".rows", "STRIPE_KEY")
 	v.waitFor(".rows", "generated")
 	v.waitFor(".rows", "eu-central exposed")
-	v.do(chromedp.SetValue(chromedp.CSS("main form input"), hostileText))
-	v.click("Set variable")
-	v.waitFor(".rows", hostileText)
-	v.expectNone("variables tab", "main img")
-	v.checkAccessibility("variables tab")
 
 	v.show("stacks/mail/variables", "No variables.")
 	v.expectNone("a stack without jobs", ".tabs a[href$=cron]")

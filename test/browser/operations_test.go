@@ -67,16 +67,21 @@ func (l ledger) testVariable(t *testing.T) {
 	const value = "s3cret $HOME <b>"
 	v := l.visit(t, l.Hosts[0], "ida")
 	v.show("variables/ledger", "No variables.")
-	for kind, name := range map[string]string{"variable": "API_KEY", "secret": "smtp_password"} {
-		form := `[aria-label="Set a ` + kind + `"] `
-		v.do(chromedp.SetValue(chromedp.CSS(form+"input"), name), chromedp.SetValue(chromedp.CSS(form+"textarea"), value))
-		v.click("Set " + kind)
-		v.awaitText(name + "\t")
-	}
+	const form = `[aria-label="Set a secret"] `
+	v.do(chromedp.SetValue(chromedp.CSS(form+"input"), "smtp_password"), chromedp.SetValue(chromedp.CSS(form+"textarea"), value))
+	v.click("Set secret")
+	v.awaitText("smtp_password\t")
+	v.addVariable("API_KEY", value)
+	v.addVariable("REGION", "eu")
+	v.click("Apply 2 changes")
+	v.awaitText("API_KEY\t")
 	l.awaitOutput(t, value, "sh", "-c", `echo "$API_KEY"`)
 	v.checkAccessibility("variables")
-	v.click("Remove: API_KEY of ledger")
-	v.confirmOperation()
+	if history := l.run(t, "stack", "history", "ledger"); strings.Count(history, "REGION") != 1 || !strings.Contains(history, "API_KEY, REGION") {
+		t.Errorf("want one change with both variables:\n%s", history)
+	}
+	v.click("Remove API_KEY")
+	v.click("Apply 1 change")
 	l.awaitOutput(t, "none", "sh", "-c", `echo "$API_KEY"`)
 	l.run(t, "status", "ledger", "--wait")
 	if events := l.run(t, "events"); strings.Contains(events, "s3cret") || !strings.Contains(events, "change-variables by ida") {
