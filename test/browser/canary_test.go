@@ -27,7 +27,8 @@ func TestCanaryShowsCountsAndCanBePromoted(t *testing.T) {
 	v.waitText("Canary of web at 10%")
 	v.waitText("web: 1 of 52 requests failed, against 0 of 310")
 	v.checkAccessibility("canary")
-	v.click("Promote")
+	v.waitFor("h1 ~ .actions .main", "Promote")
+	v.do(chromedp.Click(chromedp.CSS(".rollout button")))
 	v.do(chromedp.Click(chromedp.CSS("dialog button.main")))
 	v.waitText("promoted the canary of web")
 	if !slices.Equal(cluster.Operations, []string{"promote shop [web] by ana"}) {

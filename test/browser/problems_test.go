@@ -48,6 +48,15 @@ func TestProblemsNeedNoCodeOfTheirOwn(t *testing.T) {
 		v.expectNone("problem", "main img, a[href^=javascript]")
 		v.checkAccessibility("problem")
 	})
+	v.subtest("a button comes from the action, not from the command", func(v *visitor) {
+		v.showProblems("",
+			status.Problem{ID: "1", Code: "text", Subject: "a", Command: "gitswarm start shop"},
+			status.Problem{ID: "2", Code: "later", Subject: "b", Action: status.Action{Kind: "constructor", Target: "shop"}},
+			status.Problem{ID: "3", Code: "known", Subject: "c", Action: status.Action{Kind: "resume", Target: "shop"}},
+		)
+		v.waitFor(`[data-code=known] button[title="gitswarm stack resume shop"]`, "Resume")
+		v.expectNone("problems", "[data-code=text] .act, [data-code=later] .act")
+	})
 	v.subtest("recoveries come first, then critical problems", func(v *visitor) {
 		var problems []status.Problem
 		for i := range 7 {

@@ -67,6 +67,18 @@ func TestStacksInTwoEnvironments(t *testing.T) {
 	on("#/stacks/billing", "a replica that outlives its failed replacement is healthy", func(v *visitor) {
 		v.waitFor(".replica.healthy", "api.1")
 	})
+	on("#/stacks/billing", "a failed release offers a retry", func(v *visitor) { v.waitFor("h1 ~ .actions .main", "Retry") })
+	on("#/stacks/wiki", "a pending plan leads to its review", func(v *visitor) {
+		v.waitFor(`h1 ~ .actions .main[href="#/stacks/wiki/changes"]`, "Review and approve")
+	})
+	on("#/stacks/shop", "a healthy stack offers its site, and Stop is in the menu", func(v *visitor) {
+		v.waitFor(`h1 ~ .actions .main[href="https://shop.example.org"]`, "Open site")
+		v.expectNone("stack", "h1 ~ .actions > .act .danger")
+		v.do(chromedp.Click(chromedp.CSS(".acts summary")))
+		v.waitFor(".acts li:last-child", "gitswarm stop shop")
+		v.do(chromedp.Click(chromedp.CSS("h1")))
+		v.waitFor(".acts:not([open])", "Actions")
+	})
 	on("#/stacks/shop", "scale has no preset service", func(v *visitor) {
 		v.waitFor("h1", "shop")
 		v.do(chromedp.Click(chromedp.CSS(".acts summary")))

@@ -1,57 +1,47 @@
-// @ts-nocheck
-// A button that runs a CLI command, with a confirmation dialog if it stops containers. showCommand
-// displays the command next to the button, because a tooltip requires a mouse.
+// The button of an action, with a confirmation dialog if it stops containers.
 import { html, useEffect, useRef, useState } from "./view.js";
 import { live } from "./live.js";
-import { mutate, getJSON } from "./ask.js";
-import { hasRole, actionFor } from "./commands.js";
+import { hasRole } from "./roles.js";
 
-export function ActionButton({ command, name, main, showCommand }) {
+/** @import { Action, Warning } from "./actions.js" */
+
+/**
+ * showCommand displays the CLI command next to the button, because a tooltip requires a mouse.
+ * @param {{ action?: Action, name?: string, main?: boolean, showCommand?: boolean }} props
+ */
+export function ActionButton({ action, name, main, showCommand }) {
   const [confirming, setConfirming] = useState(false);
-  const [result, setResult] = useState(null);
-  const action = actionFor(command);
-  if (!action || !hasRole(live.viewer, action.role, action.onStack)) return null;
+  const [result, setResult] = useState({ text: "", bad: false });
+  if (!action || !hasRole(live.viewer, action.role ?? "operator", !action.clusterWide)) return null;
   const execute = async () => {
     setConfirming(false);
-    setResult({ text: "…" });
-    try {
-      setResult({ text: (await mutate(...action.request))?.text ?? "done" });
-    } catch (error) {
-      setResult({ text: error.message + (error.remedy ? ` → ${error.remedy}` : ""), bad: true });
-    }
+    setResult({ text: "…", bad: false });
+    setResult(await action.send().then(
+      ({ text }) => ({ text, bad: false }),
+      ({ message, remedy }) => ({ text: remedy ? `${message} → ${remedy}` : message, bad: true }),
+    ));
   };
   return html`<span class="act">
-    <button class="${main ? "main" : ""} ${action.danger ? "danger" : ""}" onClick=${() => (action.confirmText ? setConfirming(true) : execute())} title=${command}>${name ?? action.name}</button>
-    ${showCommand && html`<code>${command}</code>`}
-    <span role="status" class=${result?.bad ? "bad" : "muted"}>${result?.text}</span>
-    ${confirming && html`<${ConfirmDialog} action=${action} command=${command} onConfirm=${execute} onCancel=${() => setConfirming(false)} />`}
+    <button class="${main ? "main" : ""} ${action.danger ? "danger" : ""}" onClick=${() => (action.confirm ? setConfirming(true) : execute())} title=${action.command}>${name ?? action.name}</button>
+    ${showCommand && html`<code>${action.command}</code>`}
+    <span role="status" class=${result.bad ? "bad" : "muted"}>${result.text}</span>
+    ${confirming && html`<${ConfirmDialog} action=${action} onConfirm=${execute} onCancel=${() => setConfirming(false)} />`}
   </span>`;
 }
 
-function AffectedReplicas({ warning, replicas }) {
-  return replicas?.length > 0 && html`<p class="wait">${warning}</p><ul>${replicas.map((item) => html`<li key=${item}>${item}</li>`)}</ul>`;
-}
-
-function ConfirmDialog({ action, command, onConfirm, onCancel }) {
-  const dialog = useRef();
-  const [node, setNode] = useState({});
-  const [warnings, setWarnings] = useState(action.dryRun ? null : []); // null until the dry run completes
+/** @param {{ action: Action, onConfirm: () => void, onCancel: () => void }} props */
+function ConfirmDialog({ action, onConfirm, onCancel }) {
+  const dialog = useRef(/** @type {HTMLDialogElement | null} */ (null));
+  const [warnings, setWarnings] = useState(/** @type {Warning[] | null} */ (action.check ? null : [])); // null until the check completes
   useEffect(() => {
-    dialog.current.showModal();
-    if (action.impactPath) getJSON(action.impactPath).then(setNode, () => {});
-    if (action.dryRun) {
-      const [method, path, body] = action.request;
-      mutate(method, path, { ...body, dry_run: true }).then((response) => setWarnings(response.warnings ?? []), (error) => setWarnings([`Dry run failed: ${error.message}`]));
-    }
+    dialog.current?.showModal();
+    action.check?.().then(setWarnings, (error) => setWarnings([{ text: `Dry run failed: ${error.message}` }]));
   }, []);
   return html`<dialog ref=${dialog} onClose=${onCancel} aria-labelledby="question">
     <h2 id="question">${action.name}?</h2>
-    <p>${action.confirmText}</p>
-    <${AffectedReplicas} warning="No other node can run these replicas. They will be down until you activate this node:" replicas=${node.mustStop} />
-    <${AffectedReplicas} warning="These replicas will move without their data, which remains in these directories on this node:" replicas=${node.leftBehind} />
-    <${AffectedReplicas} warning="These replicas keep running until the rest of their quorum group is healthy:" replicas=${node.waits} />
-    ${warnings?.map((warning) => html`<p class="wait" key=${warning}>${warning}</p>`)}
-    <p><code>${command}</code></p>
+    <p>${action.confirm}</p>
+    ${warnings?.map(({ text, replicas }) => html`<p class="wait">${text}</p>${replicas && html`<ul>${replicas.map((item) => html`<li>${item}</li>`)}</ul>`}`)}
+    <p><code>${action.command}</code></p>
     <form method="dialog"><button>Cancel</button><button type="button" class="main ${action.danger ? "danger" : ""}" disabled=${!warnings} onClick=${onConfirm}>${action.name}</button></form>
   </dialog>`;
 }

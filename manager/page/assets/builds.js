@@ -4,6 +4,7 @@ import { html, StatusBadge, useTick } from "./view.js";
 import { live } from "./live.js";
 import { formatDuration, now } from "./time.js";
 import { ActionButton } from "./act.js";
+import { retry } from "./actions.js";
 import { Commit } from "./links.js";
 import { Output } from "./output.js";
 import { age, detail, linkTo, ListPage, Table, useResource } from "./list-page.js";
@@ -47,7 +48,7 @@ function Build({ stack, rows, problem }) {
   return html`<${ListPage} title="Build of ${stack}" back=${["builds", "Builds"]}>
     <${Table} rows=${rows} problem=${problem} empty="This build is no longer retained."
       columns=${{ Services: ({ services }) => html`<a href=${linkTo("stacks", stack)}>${services.join(", ")}</a>`, ...columns }} />
-    ${newest && build.state === "failed" && html`<div class="tools"><${ActionButton} command="gitswarm retry ${stack}" /></div>`}
+    ${newest && build.state === "failed" && html`<div class="tools"><${ActionButton} action=${retry(stack)} /></div>`}
     ${build && html`<${Output} key=${versionOf(build)} query=${{
       target: `${stack}/${build.services[0]}`, build: true, revision: newest ? "" : build.revision, follow: build.state === "running",
     }} />`}

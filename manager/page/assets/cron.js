@@ -8,7 +8,6 @@ import { canOperate, Operation, OperatorsOnly } from "./operation.js";
 import { maxLines, Output } from "./output.js";
 import { age, detail, Facts, linkTo, Notice, ListPage, sortedStacks, Table, useResource } from "./list-page.js";
 
-const hasEnded = (run) => ["complete", "stopped", "failed", "rejected", "lost"].includes(run.state);
 const nameOf = (run) => run.id.split("/")[1];
 
 const schedule = ({ starts }) => html`<code>${starts.schedule}</code> <span class="muted">${starts.timeZone ?? "UTC"}</span>`;
@@ -67,13 +66,13 @@ function Job({ job }) {
         Run: nameOf,
         Result: (run) => html`<${StatusBadge} word=${run.state === "healthy" ? "running" : run.state} />${detail(run.exit ? `exit code ${run.exit}` : run.state !== "complete" && run.message)}`,
         Started: (run) => age(run.created),
-        Duration: (run) => run.started && formatDuration((hasEnded(run) ? Date.parse(run.since) : now()) - Date.parse(run.started)),
+        Duration: (run) => run.started && formatDuration((run.ended ? Date.parse(run.ended) : now()) - Date.parse(run.started)),
         "Started by": (run) => run.runBy,
         Node: (run) => run.hostname,
         Output: (run) => html`<button aria-label="Show output of ${nameOf(run)}" aria-pressed=${run === shown} onClick=${() => select(run.id)}>Show</button>`,
       }} />
     </section>
     ${shown && html`<section aria-labelledby="output"><h2 id="output">Output of ${nameOf(shown)}</h2>
-      <${Output} key=${shown.id + hasEnded(shown)} query=${{ target: shown.id, tail: maxLines, follow: !hasEnded(shown) }} />
+      <${Output} key=${shown.id + shown.ended} query=${{ target: shown.id, tail: maxLines, follow: !shown.ended }} />
     </section>`}`;
 }

@@ -3,6 +3,7 @@ import { html, ErrorMessage, useState, StatusBadge } from "./view.js";
 import { ago, formatDateTime, shortRevision } from "./time.js";
 import { useQuery } from "./answer.js";
 import { ActionButton } from "./act.js";
+import { rollback } from "./actions.js";
 import { Commit, PullRequest } from "./links.js";
 import { Diff } from "./diff.js";
 import { Events } from "./events.js";
@@ -56,7 +57,7 @@ export function Entry({ stack, entry }) {
       ${entry.approvedBy && [`Plan ${entry.plan} was approved by ${entry.approvedBy}.`, ...entry.risks ?? []].map(note)}
     </div>
     <div class="help">
-      ${entry.rollback === "available" && html`<${ActionButton} command="gitswarm rollback ${stack.name} ${nameOf(entry)}" name="Roll back to this" />`}
+      ${entry.rollback === "available" && html`<${ActionButton} action=${rollback(stack.name, nameOf(entry))} name="Roll back to this" />`}
       ${entry.rollback === "current" && html`<span class="muted">Current version</span>`}
       ${entry.rollback === "expired" ? html`<span class="muted">Too old to roll back to</span>` : entry.id > 0 && html`
         <button class="plain" aria-expanded=${open} aria-label="View changes in ${revision}" onClick=${() => setOpen(!open)}>View changes</button>`}

@@ -4,6 +4,7 @@ import { html, StatusBadge, useState } from "./view.js";
 import { getJSON } from "./ask.js";
 import { useQuery } from "./answer.js";
 import { ActionButton } from "./act.js";
+import { updateImages } from "./actions.js";
 import { Operation } from "./operation.js";
 import { detail, ExternalLink, linkTo, ListPage, Table } from "./list-page.js";
 
@@ -39,5 +40,5 @@ function available(image) {
   return html`
     ${image.error && html`<${StatusBadge} word="unknown" />${detail(image.error)}`}
     ${newerKinds(image).map((kind) => html`<div><code>${image[kind]}</code> <span class="muted">${kind}</span></div>`)}
-    ${image.movedTo && html`<div>The tag points to a newer image. <${ActionButton} command="gitswarm restart ${stackOf(image)} --pull" /></div>`}`;
+    ${image.movedTo && html`<div>The tag points to a newer image. <${ActionButton} action=${updateImages(stackOf(image))} /></div>`}`;
 }

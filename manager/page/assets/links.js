@@ -39,15 +39,17 @@ export function PullRequest({ stack, subject = "" }) {
 
 // portURLs guesses the sites of a stack without routes from published ports that usually serve HTTP.
 function portURLs(stack) {
-  const ports = stack.services.flatMap((service) => service.published ?? []).flatMap(({ text }) => /^0\.0\.0\.0:(\d+)->(?:80|[3458]000|8080)\/tcp \(public\)$/.exec(text)?.[1] ?? []);
+  const ports = stack.services.flatMap((service) => service.published ?? []).flatMap(({ httpPort }) => httpPort ?? []);
   const node = ports.length && [...live.nodes.values()].find((item) => item.state === "ready" && item.address);
   return node ? ports.map((port) => `http://${node.address.replace(/:\d+$/, "")}:${port}`) : [];
 }
 
+export const sitesOf = (stack) => (stack.urls ?? portURLs(stack)).filter((url) => /^https?:\/\//.test(url));
+
 export function Sites({ stack, max = 2 }) {
-  const urls = stack.urls ?? portURLs(stack);
+  const urls = sitesOf(stack);
   return html`<span class="sites">
-    ${urls.slice(0, max).map((url) => /^https?:\/\//.test(url) && link(url, url.split("//")[1]))}
+    ${urls.slice(0, max).map((url) => link(url, url.split("//")[1]))}
     ${urls.length > max && html`<span class="muted">+${urls.length - max}</span>`}
   </span>`;
 }

@@ -4,6 +4,7 @@ import { html, ErrorMessage, StatusBadge } from "./view.js";
 import { live } from "./live.js";
 import { ago } from "./time.js";
 import { ActionButton } from "./act.js";
+import { activate, drain, pause } from "./cluster-actions.js";
 import { usePolling, useQuery } from "./answer.js";
 import { Problems, selectProblems } from "./problems.js";
 import { Tasks } from "./tasks.js";
@@ -40,7 +41,7 @@ export function NodePage({ names: [name] }) {
       ${node.labels && html`<div><dt>Labels</dt><dd>${Object.entries(node.labels).map((pair) => pair.join("=")).join(", ")}</dd></div>`}
     </dl>
     <div class="line tools">
-      ${(node.availability === "active" ? ["pause", "drain"] : ["activate"]).map((verb) => html`<${ActionButton} key=${verb} showCommand command="gitswarm node ${verb} ${name}" />`)}
+      ${(node.availability === "active" ? [pause(name), drain(name)] : [activate(name)]).map((action) => html`<${ActionButton} key=${action.name} showCommand action=${action} />`)}
     </div>`}
     ${node && node.state !== "down" && html`<${NodeUsage} node=${node} /><${Outage} key=${node.id} node=${node} />`}
     <section aria-labelledby="tasks"><h2 id="tasks">Tasks</h2>

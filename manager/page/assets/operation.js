@@ -2,7 +2,7 @@
 // A button whose request depends on what the cluster says it would do, such as a failover.
 import { html, ErrorMessage, useEffect, useRef, useState } from "./view.js";
 import { live } from "./live.js";
-import { hasRole } from "./commands.js";
+import { hasRole } from "./roles.js";
 import { refresh } from "./list-page.js";
 
 // Users with limited access may operate on the stacks that they see. ListPage hides the rest.

@@ -6,7 +6,7 @@ import { live, connect, onChange } from "./live.js";
 import { formatDuration } from "./time.js";
 import { Overview } from "./overview.js";
 import { restoreRoute, Login, Logout } from "./login.js";
-import { hasRole } from "./commands.js";
+import { hasRole } from "./roles.js";
 import { useComponent } from "./lazy.js";
 import { pages } from "./pages.js";
 

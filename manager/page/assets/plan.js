@@ -5,7 +5,8 @@ import { live } from "./live.js";
 import { mutate, withQuery } from "./ask.js";
 import { shortRevision } from "./time.js";
 import { ActionButton } from "./act.js";
-import { hasRole } from "./commands.js";
+import { approve } from "./actions.js";
+import { hasRole } from "./roles.js";
 
 const nameOf = ({ environment = "default", url, path = "" }) => `${environment} (${url.split("/").at(-1)}${path && `/${path}`})`;
 
@@ -36,12 +37,12 @@ export function Plan({ names: [initial] }) {
 
 // Changes is the stack tab that shows the plan for the latest commit.
 export function Changes({ stack }) {
-  const approve = stack.problem?.plan && `gitswarm approve ${stack.problem.plan}`;
+  const action = stack.problem?.plan && approve(stack.problem.plan);
   return html`<section aria-label="Changes">
     ${hasRole(live.viewer, "ci")
       ? html`<${PlanResult} key=${stack.head} params=${{ stack: stack.name, source: stack.source }} />`
       : html`<p>Viewing plans requires the ci role. <a href="#/stacks/${encodeURIComponent(stack.name)}/history">History</a> shows the changes of past rollouts.</p>`}
-    ${approve && html`<p class="line tools"><${ActionButton} main command=${approve} /><code>${approve}</code></p>`}
+    ${action && html`<p class="line tools"><${ActionButton} main action=${action} /><code>${action.command}</code></p>`}
   </section>`;
 }
 

@@ -4,11 +4,13 @@ import { html, ErrorMessage, StatusBadge } from "./view.js";
 import { now, formatDuration } from "./time.js";
 import { Commit, PullRequest } from "./links.js";
 import { ActionButton } from "./act.js";
+import { extendPreview, removePreview } from "./cluster-actions.js";
 import { withQuery } from "./ask.js";
 import { usePolling } from "./answer.js";
 
 export function Previews() {
   const [previews, problem] = usePolling("v1/previews");
+  const identify = ({ name, source }) => (previews.some((other) => other.name === name && other.source !== source) ? [name, source] : [name]);
   return html`
     <h1 tabindex="-1">Previews</h1>
     ${problem && html`<${ErrorMessage} problem=${problem} />`}
@@ -24,6 +26,6 @@ export function Previews() {
         <td data-label="left">${formatDuration(Date.parse(preview.until) - now())}</td>
         <td>${preview.stacks.map((name) => html`<a href="#/stacks/${encodeURIComponent(name)}">${name}</a> `)}</td>
         <td>${preview.urls.map((url) => html`<a href=${withQuery("#/previews/open", { source: preview.source, name: preview.name, url })} target="_blank">${url}</a> `)}</td>
-        <td><${ActionButton} showCommand command="gitswarm preview extend ${preview.name}" /><${ActionButton} showCommand command="gitswarm preview rm ${preview.name}" /></td>
+        <td><${ActionButton} showCommand action=${extendPreview(...identify(preview))} /><${ActionButton} showCommand action=${removePreview(...identify(preview))} /></td>
       </tr>`)}</tbody></table>`}`;
 }

@@ -4,7 +4,8 @@ import { html, ErrorMessage, useState, useTick, StatusBadge } from "./view.js";
 import { now, shortRevision, formatDuration } from "./time.js";
 import { useQuery } from "./answer.js";
 import { live } from "./live.js";
-import { hasRole, logsPath } from "./commands.js";
+import { logsPath } from "./paths.js";
+import { hasRole } from "./roles.js";
 import { Message } from "./message.js";
 import { ProgressBar } from "./rollout.js";
 import { ageOf, messageOf, restartsOf } from "./tasks.js";
@@ -48,8 +49,7 @@ function Service({ service, revision, tasks = [] }) {
 // The URL comes from the forge, so only web links are followed.
 const ImageUpdate = ({ text, url }) => html`<p class="muted">image update: ${/^https?:\/\//.test(url) ? html`<a href=${url} rel="noreferrer">${text}</a>` : text}</p>`;
 
-const isLive = (task) => !["complete", "stopped", "failed", "rejected", "lost"].includes(task.state);
-const isCurrent = (task) => isLive(task) && ["run", "prepare"].includes(task.desired);
+const isCurrent = (task) => !task.ended && ["run", "prepare"].includes(task.desired);
 const isSteady = (task) => task.state === "healthy" && task.desired === "run" && !task.watchedUntil;
 
 // replicasOf groups tasks by replica, current task first. That is not always the newest: after a
@@ -62,7 +62,7 @@ function replicasOf(tasks) {
   }
   return [...byReplica.values()]
     .map((attempts) => attempts.sort((a, b) => isCurrent(b) - isCurrent(a) || Date.parse(b.created) - Date.parse(a.created)))
-    .filter((attempts) => isLive(attempts[0]) || attempts[0].desired === "run" || attempts[0].desired === "prepare")
+    .filter((attempts) => !attempts[0].ended || attempts[0].desired === "run" || attempts[0].desired === "prepare")
     .sort((a, b) => a[0].slot - b[0].slot || (a[0].hostname < b[0].hostname ? -1 : 1));
 }
 
@@ -71,7 +71,7 @@ function Replica({ line: attempts, revision }) {
   const [task, previous] = attempts;
   const monitorLeft = task.watchedUntil ? Date.parse(task.watchedUntil) - time : 0;
   const message = messageOf(task);
-  const failure = previous && !isLive(previous) && previous.state !== "stopped" && !isSteady(task) && previous.message || "";
+  const failure = previous && previous.ended && previous.state !== "stopped" && !isSteady(task) && previous.message || "";
   return html`<li class="replica ${task.state} ${message.length > maxNarrow || failure ? "wide" : ""}">
     <div><strong>${task.slot ? `${task.service.split("/")[1]}.${task.slot}` : task.hostname}</strong>
       ${task.slot > 0 && html`<span class="muted"> ${task.hostname ? `on ${task.hostname}` : "unassigned"}</span>`}
@@ -80,7 +80,7 @@ function Replica({ line: attempts, revision }) {
     ${task.state === "preparing" && task.pulled > 0 && html`<${ProgressBar} part=${task.pulled} of=${100} label="Image pull progress" />`}
     <${Message} text=${message} />
     ${monitorLeft > 0 && html`<p class="muted">monitoring, ${Math.ceil(monitorLeft / 1000)}s left</p>`}
-    ${previous && isLive(previous) && previous.state !== "unknown" && html`<p class="muted">${shortRevision(previous.revision)} ${previous.desired === "run" ? "is still serving" : "is stopping"}</p>`}
+    ${previous && !previous.ended && previous.state !== "unknown" && html`<p class="muted">${shortRevision(previous.revision)} ${previous.desired === "run" ? "is still serving" : "is stopping"}</p>`}
     <${Message} label="previous task" text=${failure} />
   </li>`;
 }

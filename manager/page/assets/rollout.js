@@ -4,6 +4,7 @@ import { html, useTick } from "./view.js";
 import { shortRevision, formatDuration } from "./time.js";
 import { attribution } from "./stacks.js";
 import { ActionButton } from "./act.js";
+import { promote, rollback } from "./actions.js";
 
 const verbs = { progressing: "Rolling out", "rolling-back": "Rolling back", waiting: "Waiting to roll out", paused: "Paused at" };
 
@@ -37,7 +38,7 @@ function Canary({ stack, time, service, canaryWeight, canaryUntil }) {
   const left = Date.parse(canaryUntil) - time;
   return html`<div class="line">
     <span>Canary of <strong>${service}</strong> at ${canaryWeight}%<span class="muted"> · ${left > 0 ? `promoted in ${formatDuration(left)}` : "waiting for more requests"}</span></span>
-    <${ActionButton} command="gitswarm canary promote ${stack}/${service}" />
-    <${ActionButton} command="gitswarm rollback ${stack}" />
+    <${ActionButton} action=${promote(`${stack}/${service}`)} />
+    <${ActionButton} action=${rollback(stack)} />
   </div>`;
 }

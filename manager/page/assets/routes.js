@@ -3,6 +3,7 @@
 import { html, ErrorMessage, StatusBadge } from "./view.js";
 import { now, formatDuration } from "./time.js";
 import { ActionButton } from "./act.js";
+import { retryCertificate } from "./cluster-actions.js";
 import { usePolling } from "./answer.js";
 
 export function Routes() {
@@ -30,7 +31,7 @@ export function Routes() {
           <th scope="row">${item.host}</th>
           <td>${issuerOf(item.issuer)}</td>
           <td data-label=${item.expires && "left"}>${item.expires ? formatDuration(Date.parse(item.expires) - now()) : "–"}</td>
-          <td class="message">${item.problem} ${item.problem && html`<${ActionButton} showCommand command="gitswarm cert retry ${item.host}" />`}</td>
+          <td class="message">${item.problem} ${item.problem && html`<${ActionButton} showCommand action=${retryCertificate(item.host)} />`}</td>
         </tr>`)}</tbody></table>`}
     </section>`;
 }

@@ -5,7 +5,8 @@ import { live } from "./live.js";
 import { mutate } from "./ask.js";
 import { shortRevision } from "./time.js";
 import { ActionButton } from "./act.js";
-import { hasRole } from "./commands.js";
+import { approve } from "./actions.js";
+import { hasRole } from "./roles.js";
 import { Commit, repositoryURL } from "./links.js";
 import { Problems, selectProblems } from "./problems.js";
 import { Operation, OperatorsOnly } from "./operation.js";
@@ -33,11 +34,9 @@ function Source({ source }) {
   const pending = sortedStacks().filter((stack) => stack.source === source.id && stack.problem?.plan);
   const plans = [...new Set(pending.map((stack) => stack.problem.plan))];
   const problems = selectProblems(({ subject, kind }) => subject === source.id && kind !== "ASK"); // approvals are listed below
-  const waits = plans.length || !source.head || problems.some(({ code }) => code === "commit-reading");
-  const state = source.problem ? "failed" : source.suspended ? "suspended" : waits ? "waiting" : "synced";
   return html`<section class="card" aria-label="Source ${source.id}">
     <div class="line">
-      <h2>${nameOf(source)} <${StatusBadge} word=${state} /></h2>
+      <h2>${nameOf(source)} ${source.sync && html`<${StatusBadge} word=${source.sync} />`}</h2>
       <${Operation} name="Sync now" subject=${nameOf(source)} role="ci" run=${() => sync(source)} />
     </div>
     <${Problems} problems=${problems} of=${source.id} />
@@ -57,5 +56,5 @@ const Approval = ({ plan, stacks }) => html`
   <ul class="choices">${stacks.map(({ name, problem }) => html`<li key=${name}>
     <span><strong>${name}</strong> ${problem.text}</span><a href=${linkTo("stacks", `${name}/changes`)}>Review changes to ${name}</a>
   </li>`)}</ul>
-  <${ActionButton} main command="gitswarm approve ${plan}" />
+  <${ActionButton} main action=${approve(plan)} />
   <${OperatorsOnly} what="Approving" />`;

@@ -63,7 +63,7 @@ export function toneOf(word) {
     case "backup-failed": case "backup-overdue": case "drill-failed": case "restore-failed": case "build-failed":
       return "bad";
     case "degraded": case "waiting": case "paused": case "suspended": case "stale": case "detached": case "unknown": case "drained": case "superseded": case "ASK": case "WAIT": case "HOLD":
-    case "WARN": case "backup-at-risk": case "standby-stale": case "failover": case "no copy":
+    case "WARN": case "backup-at-risk": case "standby-stale": case "failover": case "no-copy":
       return "wait";
   }
   return "calm";

@@ -10,20 +10,10 @@ import { protectionColumns } from "./volumes.js";
 import { BackUp, CancelBackup, CancelRestore, FailOver, Restore, SyncStandby, Undo, Verify } from "./volume-operations.js";
 
 const keyOf = (volume) => `${volume.id} ${volume.node}`;
-const isCurrent = ({ dropped, failedOver, unrecorded, move }) => !dropped && !failedOver && !unrecorded && !(move?.ended && !move.problem);
-const isLost = (volume) => Boolean(volume.node) && (live.nodes.get(volume.node)?.state ?? "down") === "down";
-
-function statesOf(volume) {
-  const { protection, standby, move } = volume;
-  if (!isCurrent(volume)) return [volume.unrecorded ? "unrecorded" : "old copy"];
-  if (standby?.failingOver) return ["failover"];
-  if (protection?.restore?.step) return ["restoring"];
-  if (isLost(volume)) return ["down"];
-  if (volume.fault) return [volume.fault];
-  if (move && !move.ended) return ["copying"];
-  if (volume.orphan || volume.unused) return ["unused"];
-  return protection?.problems ?? [protection?.newest || volume.mounts ? "ok" : "no copy"];
-}
+const isCurrent = ({ state }) => state !== "old-copy" && state !== "unrecorded";
+const isLost = ({ state }) => state === "down";
+const isBusy = ({ state }) => state === "restoring" || state === "failover";
+const statesOf = ({ state, protection }) => [...new Set([state, ...protection?.problems ?? []])].filter(Boolean);
 
 const columns = {
   State: (volume) => statesOf(volume).map((word) => html`<${StatusBadge} word=${word} /> `),
@@ -72,10 +62,9 @@ function Volume({ id }) {
 
 function Summary({ volume }) {
   const { standby, protection } = volume;
-  const busy = protection?.restore?.step || standby?.failingOver;
   return html`
     <${Facts} of=${Object.fromEntries(Object.entries(columns).map(([name, cell]) => [name, cell(volume)]))} />
-    ${!isLost(volume) && !busy && html`<div class="line tools">
+    ${!isLost(volume) && !isBusy(volume) && html`<div class="line tools">
       ${protection?.wantsBackup && html`<${BackUp} volume=${volume} />`}
       ${protection?.wantsStandby && html`<${SyncStandby} volume=${volume} />`}
       ${standby?.usable && html`<${FailOver} volume=${volume} />`}
@@ -107,7 +96,7 @@ function Copies({ volume }) {
     <${StatusBadge} word=${reachable && !defect ? "ok" : "unusable"} />${detail([!reachable && "unreachable", defect, verified && "verified"].filter(Boolean).join(", "))}`;
   const action = ({ id, kind, node, reachable }) => {
     if (kind === "live" || !reachable) return null;
-    if (kind === "standby" && isLost(volume)) return null; // Recovery offers the failover
+    if (kind === "standby" && (isLost(volume) || isBusy(volume))) return null; // Recovery offers the failover
     return html`<${Restore} volume=${volume} id=${id} node=${kind === "backup" ? undefined : node} />`;
   };
   return html`<section aria-labelledby="copies"><h2 id="copies">Copies</h2>
