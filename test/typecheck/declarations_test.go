@@ -18,6 +18,7 @@ type document struct {
 }
 
 type operation struct {
+	OperationID string
 	Parameters  []*parameter
 	RequestBody message
 	Responses   map[string]message // by status code

@@ -36,6 +36,14 @@ func TestARenameInTheAPIFailsTheTypeCheck(t *testing.T) {
 			func(d *document) { renameKey(d.Components.Schemas["HistoryEntry"].Properties, "approvedBy") },
 			"history.js", "approvedBy",
 		},
+		"field of the live state": {
+			func(d *document) { renameKey(d.Components.Schemas["Problem"].Properties, "action") },
+			"problems.js", "action",
+		},
+		"field of a request": {
+			func(d *document) { renameKey(d.Components.Schemas["RedeployBody"].Properties, "pull") },
+			"actions.js", "pull",
+		},
 		"query parameter": {
 			func(d *document) {
 				for _, p := range d.Paths[history]["get"].Parameters {
