@@ -9,6 +9,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose/routes"
+	"github.com/gitswarm/gitswarm/internal/closedroute"
 	"github.com/gitswarm/gitswarm/internal/util/boolean"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -38,7 +39,7 @@ func (c *conversion) routes(stack *swarm.Stack) error {
 	for i := range stack.Services {
 		name := stack.Services[i].Name
 		if reason := routes.ToNetwork(stack, i, c.model.Services[name].NetworkMode); reason != "" {
-			c.warnKey(name, "network_mode", "closes the service's routes: %s", reason)
+			c.warnKey(name, "network_mode", "closes the service's routes: %s", closedroute.Explain(reason))
 		}
 	}
 	return pages.err

@@ -60,7 +60,7 @@ func TestTheManualHasEachStartOption(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const head = "| start option of Traefik | |\n|---|---|\n"
+	const head = "| Traefik option | Message |\n|---|---|\n"
 	before, rest, found := strings.Cut(string(data), head)
 	if !found {
 		t.Fatalf("%s has no table of start options", name)

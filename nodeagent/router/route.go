@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"reflect"
 
+	"github.com/gitswarm/gitswarm/internal/closedroute"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -30,7 +31,7 @@ type route struct {
 // newRoute compiles an entry of the routing table. If a rule or middleware is invalid, the route
 // fails closed.
 func (s *Server) newRoute(e Entry) *route {
-	r := &route{Entry: e, Route: e.Route, closedReason: e.Route.Closed, protocol: cmp.Or(e.Route.Scheme, swarm.SchemeHTTP)}
+	r := &route{Entry: e, Route: e.Route, closedReason: closedroute.Explain(e.Route.Closed), protocol: cmp.Or(e.Route.Scheme, swarm.SchemeHTTP)}
 	r.hosts = ruleHosts(e.Route.Rule)
 	matchRule, err := compileRule(e.Route.Rule)
 	if err != nil { // the rule is unusable, so reject all requests for its hosts

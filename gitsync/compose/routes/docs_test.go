@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gitswarm/gitswarm/internal/closedroute"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -62,7 +63,7 @@ func TestTheManualHasEachDifferenceFromTraefik(t *testing.T) {
 		{swarm.Warned, "\n## Labels without effect\n"},
 		{swarm.Honoured, "\n## Labels that are not needed\n\nThese labels request behaviour that gitswarm provides by default.\n"},
 	} {
-		fmt.Fprintf(&b, "%s\n| label | |\n|---|---|\n", section.head)
+		fmt.Fprintf(&b, "%s\n| Label | Message |\n|---|---|\n", section.head)
 		for _, line := range append(examples(t, section.class), optionLines(section.class)...) {
 			fmt.Fprintln(&b, line)
 		}
@@ -91,7 +92,7 @@ func optionLines(class swarm.Class) (lines []string) {
 		if strings.HasSuffix(row.path, ".") {
 			row.path += "…"
 		}
-		lines = append(lines, manualLine(row.path, row.text))
+		lines = append(lines, manualLine(row.path, closedroute.Explain(row.text)))
 	}
 	return lines
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/closedroute"
 	"github.com/gitswarm/gitswarm/internal/util/boolean"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -102,7 +103,7 @@ func (e *httpEntry) refuse(key, format string, args ...any) {
 	cmp.Or(e.parent, e).refused = true
 	e.findings = append(e.findings, swarm.Finding{
 		Rule: e.rule(key), Class: swarm.Refused, Service: e.service,
-		Text: fmt.Sprintf(format, args...),
+		Text: closedroute.Explain(fmt.Sprintf(format, args...)), // it shares parsers with labels
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/closedroute"
 	"github.com/gitswarm/gitswarm/internal/util/boolean"
 	"github.com/gitswarm/gitswarm/internal/util/duration"
 	"github.com/gitswarm/gitswarm/internal/util/editdistance"
@@ -103,7 +104,8 @@ func (r *builder) disableComponent(component *component, format string, args ...
 }
 
 // disable disables the routes that use a component, and adds a warning about the offending label.
-// The reason is stored in Route.Closed, so changing its wording changes the stack's digest.
+// The reason is stored in Route.Closed, so changing its wording changes the stack's digest. To reword
+// what users see, edit the phrases of package closedroute.
 func (r *builder) disable(component *component, s setting, format string, args ...any) {
 	text := fmt.Errorf(format, args...).Error()
 	component.closed = append(component.closed, s.Name+" "+text)
@@ -113,7 +115,7 @@ func (r *builder) disable(component *component, s setting, format string, args .
 func (r *builder) warn(s setting, format string, args ...any) {
 	r.findings = append(r.findings, swarm.Finding{
 		Rule: "services." + s.from.Service + "." + s.section + "." + s.Name, Class: swarm.Warned, Service: s.from.Service,
-		File: s.File, Line: s.Line, Text: fmt.Sprintf(format, args...),
+		File: s.File, Line: s.Line, Text: closedroute.Explain(fmt.Sprintf(format, args...)),
 	})
 }
 
