@@ -57,13 +57,30 @@ func (c *candidate) acceptsRegrant() bool {
 
 // restoreGrantCommand undoes the redaction of the stack's and service's names in a suggested grant.
 // They are public, but often equal a stored variable, such as POSTGRES_USER.
-func (c *candidate) restoreGrantCommand(text, service string) string {
-	start := "`" + strings.TrimSpace(swarm.Grant{Stack: c.found.Name, Service: swarm.DeclaredService(service)}.Command()) + " "
-	return strings.ReplaceAll(text, c.loaded.Hide(start), start)
+func (c *candidate) restoreGrantCommand(text string, findings []swarm.Finding) string {
+	if !strings.Contains(text, "`") {
+		return text
+	}
+	seen := map[string]bool{}
+	for _, f := range findings {
+		if seen[f.Service] {
+			continue
+		}
+		seen[f.Service] = true
+		grant := swarm.Grant{Stack: c.found.Name, Service: swarm.DeclaredService(f.Service)}
+		for _, start := range []string{"`" + grant.Command(), " + " + grant.Arguments()} { // both end with a space
+			text = strings.ReplaceAll(text, c.loaded.Hide(start), start)
+		}
+	}
+	return text
 }
 
 func (c *candidate) restoreGrantCommands(findings []swarm.Finding) {
 	for i, f := range findings {
-		findings[i].Text = c.restoreGrantCommand(f.Text, f.Service)
+		concerned := findings[i : i+1]
+		if i == 0 { // its command also has the grants for the others
+			concerned = findings
+		}
+		findings[i].Text = c.restoreGrantCommand(f.Text, concerned)
 	}
 }

@@ -90,9 +90,7 @@ func (c *candidate) redact() {
 		}
 		c.loaded.HideFindings(c.problem.Refuse)
 		c.restoreGrantCommands(c.problem.Refuse)
-		if len(c.problem.Refuse) > 0 {
-			c.problem.Text = c.restoreGrantCommand(c.problem.Text, c.problem.Refuse[0].Service)
-		}
+		c.problem.Text = c.restoreGrantCommand(c.problem.Text, c.problem.Refuse)
 	}
 }
 

@@ -34,7 +34,7 @@ type Place func(service, key string) (file string, line int)
 // Judge answers whether the stack may run: Allow, or Deny with each violation
 // that no grant covers.
 func (r *Rules) Judge(stack swarm.Stack, grants []swarm.Grant, place Place) (swarm.Verdict, error) {
-	var violations []swarm.Finding
+	var violations []need
 	for _, o := range r.evaluate(withoutDockerAPI(stack)) {
 		if o.err != nil {
 			return swarm.Verdict{}, fmt.Errorf("check %s/%s against rule %q: %w", stack.Name, o.service, o.rule.Name, o.err)
@@ -47,14 +47,13 @@ func (r *Rules) Judge(stack swarm.Stack, grants []swarm.Grant, place Place) (swa
 	if len(violations) == 0 {
 		return swarm.Verdict{Answer: swarm.Allow}, nil
 	}
-	inOrder(violations)
-	return swarm.Verdict{Answer: swarm.Deny, Violations: violations}, nil
+	return swarm.Verdict{Answer: swarm.Deny, Violations: withRemedies(violations)}, nil
 }
 
-func inOrder(findings []swarm.Finding) {
-	slices.SortStableFunc(findings, func(a, b swarm.Finding) int {
-		return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Line, b.Line), cmp.Compare(a.Rule, b.Rule))
-	})
+func inOrder(findings []swarm.Finding) { slices.SortStableFunc(findings, compareFindings) }
+
+func compareFindings(a, b swarm.Finding) int {
+	return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Line, b.Line), cmp.Compare(a.Rule, b.Rule))
 }
 
 func granted(grants []swarm.Grant, stack swarm.StackName, service, rule, value string) bool {
@@ -73,13 +72,14 @@ func (o ruleViolation) key() string {
 	return o.rule.Key
 }
 
-func violation(stack swarm.StackName, o ruleViolation, place Place) swarm.Finding {
+func violation(stack swarm.StackName, o ruleViolation, place Place) need {
 	file, line := place(o.service, o.key())
 	grant := swarm.Grant{Stack: stack, Service: swarm.DeclaredService(o.service), Rule: o.rule.Name, Value: o.value}
-	text := fmt.Sprintf("service %s: %s %s%s", o.service, o.value, o.rule.Says, Remedy(grant))
+	text := fmt.Sprintf("service %s: %s %s", o.service, o.value, o.rule.Says)
+	n := need{Finding: swarm.Finding{Rule: o.rule.Name, Class: swarm.Refused, Service: o.service, File: file, Line: line, Text: text}, grant: grant}
 	if o.rule.Name == runtimeSocket && slices.Contains(dockerSockets(), o.value) {
 		grant.Rule, grant.Value = DockerAPI, ""
-		text += "; if it only needs read access, as Traefik does, grant gitswarm's read-only Docker API instead: `" + grant.Command() + "`"
+		n.alternative = "; if it only needs read access, as Traefik does, grant gitswarm's read-only Docker API instead: `" + grant.Command() + "`"
 	}
-	return swarm.Finding{Rule: o.rule.Name, Class: swarm.Refused, Service: o.service, File: file, Line: line, Text: text}
+	return n
 }

@@ -28,21 +28,21 @@ func PolicyCommand(a *cli.App, test *cobra.Command) *cobra.Command {
 
 func grantCommand(a *cli.App) *cobra.Command {
 	return a.ListFlags(cli.WarnIfUnknown(&cobra.Command{
-		Use: "grant STACK[/SERVICE] RULE [VALUE]", Short: "Exempt a stack from a built-in policy rule", Args: cobra.RangeArgs(2, 3),
+		Use: "grant STACK[/SERVICE] RULE [VALUE] [+ …]", Short: "Exempt a stack from a built-in policy rule", Args: cobra.MinimumNArgs(2),
 		Long: "Exempt a stack from a built-in policy rule, such as privileged or sensitive-bind. A refusal prints the\n" +
 			"command that you need. The grant is stored in the cluster, and a refused commit then deploys automatically.\n\n" +
 			"Without SERVICE, the grant covers all services of the stack. Without VALUE, it covers every path,\n" +
-			"capability or domain. Previews never get grants.\n\n" +
+			"capability or domain. Previews never get grants. To add several grants at once, separate them with +.\n\n" +
 			"The rules kv-read and kv-write give access to another stack's keys in the key-value store. Their VALUE is\n" +
 			"that stack's name, and is required.",
-		Example: "  gitswarm policy grant shop/web capability NET_ADMIN\n  gitswarm policy grant traefik docker-api\n  gitswarm policy grant shop kv-read config",
+		Example: "  gitswarm policy grant shop/web capability NET_ADMIN + shop/vpn privileged\n  gitswarm policy grant traefik docker-api\n  gitswarm policy grant shop kv-read config",
 		RunE:    func(cmd *cobra.Command, args []string) error { return post(a, cmd, "/v1/grants", args) },
 	}))
 }
 
 func revokeCommand(a *cli.App) *cobra.Command {
 	return a.ListFlags(&cobra.Command{
-		Use: "revoke STACK[/SERVICE] RULE [VALUE]", Short: "Revoke a policy grant", Args: cobra.RangeArgs(2, 3),
+		Use: "revoke STACK[/SERVICE] RULE [VALUE] [+ …]", Short: "Revoke a policy grant", Args: cobra.MinimumNArgs(2),
 		Long: "Revoke a grant, with the arguments that added it. The stack's containers keep running, but gitswarm\n" +
 			"refuses its commits while they need the grant.",
 		Example: "  gitswarm policy revoke shop/web capability NET_ADMIN",
@@ -50,20 +50,51 @@ func revokeCommand(a *cli.App) *cobra.Command {
 	})
 }
 
-func post(a *cli.App, cmd *cobra.Command, path string, args []string) error {
-	if slices.Contains(args, "") || strings.HasSuffix(args[0], "/") { // an unset shell variable must not widen a grant
-		return errors.New("an argument is empty: omit SERVICE or VALUE to cover all of them")
+// parseGrants returns the request for each grant in a list that "+" separates.
+func parseGrants(args []string) (requests []map[string]string, err error) {
+	for {
+		end := slices.Index(args, "+")
+		if end < 0 {
+			end = len(args)
+		}
+		words := args[:end]
+		if len(words) < 2 || len(words) > 3 {
+			return nil, fmt.Errorf("%q is not a grant: use STACK[/SERVICE] RULE [VALUE], and separate several grants with +", strings.Join(words, " "))
+		}
+		if slices.Contains(words, "") || strings.HasSuffix(words[0], "/") { // an unset shell variable must not widen a grant
+			return nil, errors.New("an argument is empty: omit SERVICE or VALUE to cover all of them")
+		}
+		stack, service, _ := strings.Cut(words[0], "/")
+		requests = append(requests, map[string]string{"stack": stack, "service": service, "rule": words[1], "value": strings.Join(words[2:], "")})
+		if end == len(args) {
+			return requests, nil
+		}
+		args = args[end+1:]
 	}
-	stack, service, _ := strings.Cut(args[0], "/")
-	request := map[string]string{"stack": stack, "service": service, "rule": args[1], "value": append(args, "")[2]}
-	var done control.Done
-	if err := a.Post(cmd.Context(), path, request, &done); err != nil {
+}
+
+func post(a *cli.App, cmd *cobra.Command, path string, args []string) error {
+	requests, err := parseGrants(args)
+	if err != nil {
 		return err
 	}
-	for _, warning := range done.Warnings {
-		fmt.Fprintln(a.Stderr, "warning:", warning)
+	warned := map[string]bool{}
+	for _, request := range requests {
+		var done control.Done
+		if err := a.Post(cmd.Context(), path, request, &done); err != nil {
+			return err
+		}
+		for _, warning := range done.Warnings {
+			if !warned[warning] {
+				fmt.Fprintln(a.Stderr, "warning:", warning)
+			}
+			warned[warning] = true
+		}
+		if err := a.ShowDone(done); err != nil {
+			return err
+		}
 	}
-	return a.ShowDone(done)
+	return nil
 }
 
 func listCommand(a *cli.App) *cobra.Command {
