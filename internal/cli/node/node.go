@@ -260,6 +260,9 @@ func roleCommand(a *cli.App, verb, role, short string) *cobra.Command {
 		Use: verb + " NODE…", Short: short, Args: cobra.MinimumNArgs(1),
 		Example: "  gitswarm node " + verb + " w2 w3",
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if role == swarm.RoleWorker {
+				warnOfTwoManagers(cmd.Context(), a, args)
+			}
 			return postEach(cmd.Context(), a, args, "/role", map[string]any{"role": role})
 		},
 	})

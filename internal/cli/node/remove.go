@@ -36,6 +36,7 @@ func nodeRemoveCommand(a *cli.App) *cobra.Command {
 		Example: "  gitswarm node rm w2\n  gitswarm node rm --force w3",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			defer m.Close()
+			warnOfTwoManagers(cmd.Context(), a, args)
 			var removed []string
 			defer func() { m.printNextSteps(removed...) }()
 			return cli.ForEach(a, args, func(client *cli.Client, name string) (done control.Done, err error) {
@@ -63,7 +64,8 @@ func (m *maintenance) printNextSteps(removed ...string) {
 	}
 	fmt.Fprintf(m.App.Stderr, "→ update any DNS records that point to %s\n"+
 		"→ if a context uses a removed manager, run `gitswarm context add NAME --replace --host ADDRESS`\n"+
-		"→ to uninstall gitswarm from a removed host, see docs/guides/installation.md#uninstall\n", strings.Join(removed, ", "))
+		"→ to uninstall gitswarm from a removed host, run `apt remove gitswarm` or `dnf remove gitswarm` there, which keeps its data\n",
+		strings.Join(removed, ", "))
 }
 
 func deleteNode(ctx context.Context, client *cli.Client, name string, force bool) (done control.Done, err error) {
