@@ -107,6 +107,8 @@ type composeFile struct {
 	fileName
 	dir, path string
 	parts     []string
+	services  []string
+	partial   bool   // see outline
 	depth     int    // of its folder below the source's path
 	other     string // the folder that says that it is not of this repository
 	test      string // the folder that says that it is not meant to run
@@ -195,7 +197,7 @@ func (all *surroundings) look(tree Files, folder composeFile) (fertile bool, err
 			return false, err
 		}
 		if seen.compose || slices.Contains(composeFiles, strings.ToLower(entry.Name)) {
-			file.parts = seen.within(file.dir)
+			file.parts, file.services, file.partial = seen.within(file.dir), seen.services, seen.partial
 			all.files, fertile = append(all.files, file), true
 		}
 	}
@@ -373,6 +375,9 @@ func bothUsual(a, b composeFile) bool {
 	return slices.Contains(composeFiles, path.Base(a.path)) && slices.Contains(composeFiles, path.Base(b.path))
 }
 
+// discoveryRule marks the findings about Compose files and submodules that are no stacks.
+const discoveryRule = "discovery"
+
 // passedOver says of each Compose file that is in no stack why.
 func (all *surroundings) passedOver(d Discovered, rule swarm.Discovery) []swarm.Finding {
 	used := map[string]bool{}
@@ -383,7 +388,7 @@ func (all *surroundings) passedOver(d Discovered, rule swarm.Discovery) []swarm.
 	}
 	var findings []swarm.Finding
 	note := func(class swarm.Class, file, text string) {
-		findings = append(findings, swarm.Finding{Rule: "discovery", Class: class, File: file, Text: text})
+		findings = append(findings, swarm.Finding{Rule: discoveryRule, Class: class, File: file, Text: text})
 	}
 	for _, file := range all.files {
 		if used[file.path] {
@@ -398,6 +403,8 @@ func (all *surroundings) passedOver(d Discovered, rule swarm.Discovery) []swarm.
 			continue
 		case d.Listed:
 			reason = "gitswarm.yaml does not list it"
+		case class == swarm.Warned && all.overrides(file):
+			class, reason = swarm.Honoured, "it is an override file: to merge it into a stack, add it to `files:` in gitswarm.yaml"
 		case reason == "" && rule == swarm.DiscoverFirstLevel:
 			reason = OlderRule
 		case reason == "":

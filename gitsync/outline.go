@@ -19,6 +19,9 @@ type outline struct {
 	parts   []string // files that it includes, extends or is merged with, as it writes them
 	further []string // those that it is merged with, by x-gitswarm.files
 	was     string   // x-gitswarm.was, as it is written
+
+	services []string
+	partial  bool // a service has no image, so the file cannot be deployed by itself
 }
 
 var (
@@ -63,9 +66,10 @@ func readOutline(data []byte) (o outline) {
 	}
 	for i := 1; i < len(services.Content); i += 2 {
 		service := yamlnode.Resolve(services.Content[i])
-		for _, key := range []string{"image", "build", "extends", "deploy", "<<"} {
-			o.compose = o.compose || yamlnode.Lookup(service, key) != nil
-		}
+		has := func(key string) bool { return yamlnode.Lookup(service, key) != nil }
+		complete := has("image") || has("build") || has("extends") || has("<<")
+		o.compose, o.partial = o.compose || complete || has("deploy"), o.partial || !complete
+		o.services = append(o.services, services.Content[i-1].Value)
 		if file := yamlnode.Lookup(yamlnode.Lookup(service, "extends"), "file"); file != nil && file.Kind == yaml.ScalarNode {
 			o.parts = append(o.parts, file.Value)
 		}

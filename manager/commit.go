@@ -97,7 +97,7 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 	found := discovered.Stacks
 	c := &commit{
 		proposal: proposal{view: view, source: source, revision: from.Revision, kept: len(found), deploy: discovered.Deploy},
-		parents:  from.Parents, passedOver: fewFindings(discovered.PassedOver), cache: newSourceCache(from.Tree),
+		parents:  from.Parents, cache: newSourceCache(from.Tree),
 	}
 	if source.Environment == "" && a.store.Speaks(swarm.VariablesLevel) {
 		c.inferred = discovered.Environment
@@ -167,6 +167,7 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 			return nil, err
 		}
 	}
+	c.passedOver = fewFindings(discovered.Unused(func(f gitsync.Found) []string { return c.cache.reads[f.Name] }))
 	c.noteNewcomers(discovered.Listed)
 	if err := c.noteDepartures(c.cache); err != nil {
 		return nil, err
