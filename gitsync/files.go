@@ -56,6 +56,9 @@ type Folder struct {
 	root      *os.Root
 	submodule func(name string) bool
 	outlines  map[string]outline // by file; discovery needs each several times
+
+	// Omit is optional. Discovery does not list the paths that it selects, such as those that git ignores.
+	Omit func(name string, isDir bool) bool
 }
 
 // OpenFolder opens a folder, to be closed.
@@ -64,7 +67,7 @@ func OpenFolder(name string) (*Folder, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open directory: %w", err)
 	}
-	return &Folder{root, Submodules(name), map[string]outline{}}, nil
+	return &Folder{root: root, submodule: Submodules(name), outlines: map[string]outline{}}, nil
 }
 
 // Close ends the use of the folder.
@@ -119,7 +122,7 @@ func (f *Folder) entries(dir string) ([]Entry, error) {
 	var entries []Entry
 	for _, entry := range listed {
 		switch {
-		case entry.Name() == ".git":
+		case entry.Name() == ".git", f.Omit != nil && f.Omit(path.Join(dir, entry.Name()), entry.IsDir()):
 		case entry.IsDir() && f.submodule(path.Join(dir, entry.Name())):
 			entries = append(entries, Entry{Name: entry.Name(), Mode: gitlink})
 		default:

@@ -168,7 +168,7 @@ func (t *Tree) content(data []byte, limit int64) ([]byte, error) {
 		return t.large(wanted, limit)
 	}
 	if bytes.HasPrefix(data, gitCrypt) {
-		return nil, unusable("is encrypted by git-crypt, and the cluster does not have the key: commit it in plaintext, or provide it as a secret from another repository")
+		return nil, unusable("is encrypted by git-crypt, and the cluster does not have the key: take it out of git-crypt, and encrypt it with `gitswarm secret encrypt` instead")
 	}
 	if int64(len(data)) > limit {
 		return nil, fmt.Errorf("%w: %d bytes, the limit is %d", ErrTooLarge, len(data), limit)

@@ -82,8 +82,11 @@ func (l *loading) variable(doc *document, node *yaml.Node, at, service string) {
 		remedy += ", or give it a default (${" + unset.Name + ":-VALUE})"
 	}
 	l.refuse(where, at, service, "%v; %s", err, remedy)
+	if !pathKey.MatchString(at) && !strings.HasSuffix(at, ".image") { // an empty value would name another one
+		l.noteOptional(text, doc.env)
+	}
+	l.setCode(swarm.FindingUnsetVariable)
 	if doc.base == l.project.Dir { // an included project has its own .env
-		l.setCode(swarm.FindingUnsetVariable)
 		l.blameDotEnv(unset.Name)
 	}
 }

@@ -70,7 +70,7 @@ func (c *classification) mapping(in *keys.Known, node *yaml.Node, at, service st
 func (c *classification) value(in *keys.Known, p pair, at, service string) {
 	if len(in.Rows) > 0 {
 		row := in.Class(c.doc.text(p.value))
-		c.report(row.Class, at, service, p.key.Line, row.Text)
+		c.report(row.Class, at, service, p.key.Line, withoutLinks(row.Text))
 	}
 	if in.Free {
 		return

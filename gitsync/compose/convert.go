@@ -29,6 +29,8 @@ type conversion struct {
 	folders     map[string]keptFolder
 	volumeNames volumes.Names
 	libraries   []finding // what is refused in files that are only extended
+	unset       []string  // variables that services list without a value
+	firstUnset  string    // the first such service
 }
 
 func (c *conversion) stack() (rendered, error) {
@@ -67,6 +69,7 @@ func (c *conversion) stack() (rendered, error) {
 	c.quorumGroups(stack)
 	c.imageUpdates(stack)
 	c.leftOut()
+	c.warnUnset()
 	stack.Networks = c.networks()
 	stack.Volumes = c.volumes()
 	backup.ApplyStandby(stack, c.refuseKey, c.warnKey)

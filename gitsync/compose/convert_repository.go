@@ -29,11 +29,12 @@ func (c *conversion) repository(task *swarm.TaskSpec, service string, from types
 	refused, isRefusal := errors.AsType[*files.Refusal](err)
 	switch {
 	case isRefusal && refused.Absent && from.ReadOnly && dockerCreates(from):
-		c.warn(at, rule, service, "%s is not in the repository, so an empty directory is mounted; commit its files if the service needs them", name)
+		c.warn(at, rule, service, "%s is not in the repository, so an empty directory is mounted; if the service needs it, %s",
+			name, missingMountAdvice(name, from.Target))
 		task.Mounts = append(task.Mounts, swarm.Mount{Kind: swarm.MountTmpfs, Target: path.Clean(from.Target), ReadOnly: true})
 		return nil
 	case isRefusal && refused.Absent:
-		c.refuse(at, rule, service, "%v; add it, or use a named volume for persistent data", refused)
+		c.refuse(at, rule, service, "%v; %s, or use a named volume for persistent data", refused, missingMountAdvice(name, from.Target))
 		return nil
 	case isRefusal:
 		c.refuse(at, rule, service, "%v", refused)

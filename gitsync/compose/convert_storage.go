@@ -275,11 +275,11 @@ func (c *conversion) contentFile(rule, key, name string, limit int64) error {
 	found, folder, err := c.from.Files(name, 1)
 	var refused *files.Refusal
 	switch {
+	case absent(err):
+		c.refuse(at, rule, "", "%v; %s", err, missingContentAdvice(rule, name))
+		c.setCode(swarm.FindingMissingFile)
 	case errors.As(err, &refused):
 		c.refuse(at, rule, "", "%v", refused)
-		if refused.Absent {
-			c.setCode(swarm.FindingMissingFile)
-		}
 	case err != nil:
 		return fatal{err}
 	case folder:

@@ -221,6 +221,8 @@ func (c *conversion) environmentOf(from types.ServiceConfig) (map[string]string,
 			continue
 		case isDotEnv && c.project.WorkTree == nil:
 			err = fmt.Errorf("%w; if it is not in git, store its variables with %s", err, c.importCommand(name))
+		case c.project.WorkTree == nil:
+			err = fmt.Errorf("%w; %s", err, encryptAdvice(name))
 		}
 		if err := c.refuseFile(from.Name, "env_file", err); err != nil {
 			return nil, err
@@ -246,7 +248,7 @@ func (c *conversion) environmentOf(from types.ServiceConfig) (map[string]string,
 		c.noteEnvFile(from.Name, name, vars, own)
 		maps.Copy(env, vars)
 	}
-	c.warnUnset(from, env)
+	c.noteUnset(from, env)
 	for _, key := range unsetVariables(from) {
 		delete(env, key)
 	}

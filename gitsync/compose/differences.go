@@ -7,8 +7,7 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// differencesPage explains each ID.
-const differencesPage = "docs/reference/compose.md#differences-from-docker-compose"
+const differencesHint = "to see what these differences from Docker Compose mean, run `gitswarm validate` with -o wide"
 
 // Difference is a documented way in which a project runs differently than under Docker Compose.
 type Difference struct {

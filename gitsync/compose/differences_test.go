@@ -39,7 +39,7 @@ configs: {app: {content: text}}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	if text := report.String(); !strings.Contains(text, "from Docker Compose: unset-variables\n") || strings.Count(text, differencesPage) != 1 {
+	if text := report.String(); !strings.Contains(text, "from Docker Compose: unset-variables\n") || strings.Count(text, differencesHint) != 1 {
 		t.Errorf("the report does not show the differences and where they are explained:\n%s", text)
 	}
 }

@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"slices"
@@ -85,7 +86,7 @@ func reportEncrypted(from *files.Confined, result rendered) rendered {
 		return result
 	}
 	unknown := slices.Sorted(maps.Keys(from.Encrypted))
-	checker := keys.Closed{Read: func(name string) (text []byte, hidden string) {
+	checker := keys.Closed{Hidden: result.Hidden.has, Read: func(name string) (text []byte, hidden string) {
 		if text, _ = from.Read(name, maxFileBytes); from.Encrypted[name] { // an unreadable file stays rejected
 			hidden = sops.Placeholder
 		}
@@ -94,15 +95,26 @@ func reportEncrypted(from *files.Confined, result rendered) rendered {
 	if len(unknown) > 0 {
 		checker.Known = keys.Of(Table())
 	}
+	someOpaque := slices.ContainsFunc(unknown, func(name string) bool { return len(from.Outline(name, maxFileBytes)) == 0 })
+	mayMend := func(f swarm.Finding) bool {
+		if f.Code == swarm.FindingUnsetVariable && !from.Encrypted[f.File] { // SOPS leaves the names readable
+			return result.Hidden.All || someOpaque && strings.HasSuffix(f.Rule, ".env_file") // that sees earlier env files
+		}
+		return checker.MayMend(f)
+	}
 	for i, found := range result.Findings {
-		if len(unknown) > 0 && found.Class == swarm.Refused && checker.MayMend(found) {
+		if len(unknown) > 0 && found.Class == swarm.Refused && mayMend(found) {
 			found.Class = swarm.Warned
 			found.Text += "; this may change once " + unknown[0] + " is decrypted"
 			result.Findings[i] = found
 		}
 	}
 	for _, name := range unknown {
-		result.Findings = append(result.Findings, encryptedFinding(swarm.Finding{File: name}, name))
+		found := encryptedFinding(swarm.Finding{File: name}, name)
+		if result.Stack.Name == "" && !result.refused() {
+			found.Text += ", and the stack was not checked against policies"
+		}
+		result.Findings = append(result.Findings, found)
 	}
 	for _, key := range slices.Sorted(maps.Keys(result.Paths)) {
 		name := result.Paths[key]
@@ -114,7 +126,7 @@ func reportEncrypted(from *files.Confined, result rendered) rendered {
 			continue
 		}
 		found := encryptedFinding(result.user(key), name)
-		if refused, ok := errors.AsType[*files.Refusal](err); ok {
+		if refused, ok := errors.AsType[*files.Refusal](cmp.Or(err, refuseEncryptedPage(from, key, name))); ok {
 			found.Class, found.Code, found.Text = swarm.Refused, 0, refused.Text
 		}
 		result.Findings = append(result.Findings, found)

@@ -200,7 +200,7 @@ func TestValidateWithoutKeyRejectsUnrelatedErrors(t *testing.T) {
 		"services:\n  web:\n    image: web:$USER\n    ports: ['80:80:80:80']":           true,
 		"services:\n  web:\n    image: web:$USER\n   ports: []":                         true,
 		"services:\n  web:\n    image: web:$USER\n    ports: ['$USER:80']":              false,
-		"services: {web: {image: web, hostname: $NOBODY}}":                              false,
+		"services: {web: {image: web, hostname: $NOBODY}}":                              true,
 		"services: {web: {image: web}}\nnetworks: {default: {driver: $USER}}":           false,
 		"services: {web: {image: web}}\nnetworks: {default: {driver: macvlan}}":         true,
 		string(sopsFixture(t, "encrypted/armored.age")):                                 false,

@@ -16,14 +16,14 @@ type EnvLint int
 // The kinds of trees whose env files can be linted.
 const (
 	LintCommit   EnvLint = iota + 1 // warn about passwords
-	LintWorkTree                    // also warn about files that git ignores
+	LintWorkTree                    // also leave out what git ignores, except for .env, which gets a warning
 )
 
 func (l *loading) lintEnvFile(name string, variables map[string]string) {
 	if l.project.EnvLint == 0 || len(variables) == 0 || wasEncrypted(l.from, name) {
 		return
 	}
-	remedy := "encrypt it with `gitswarm secret encrypt " + name + "` and commit the result"
+	remedy := encryptAdvice(name)
 	if name == inside(l.project.Dir, ".env") {
 		remedy = "store its variables with " + l.importCommand(name) + " (use a separate file for each environment)"
 	}

@@ -119,6 +119,7 @@ func (l *loading) environment(project Project) (map[string]string, error) {
 		if found != nil {
 			return nil, found
 		}
+		l.noteHidden(name, data, vars)
 		maps.Copy(fromFiles, vars)
 	}
 	for key, value := range fromFiles {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose/files"
@@ -27,6 +28,9 @@ func JudgeBy(ctx context.Context, limits Limits, tree Tree, projects []Project,
 	report := Report{Files: []FileReport{}}
 	for _, project := range projects {
 		from := files.Confine(tree)
+		if project.EnvLint == LintWorkTree {
+			from.OmitIgnored(inside(project.Dir, ".env")) // it stands in for the stored variables
+		}
 		result, err := worker.render(ctx, from, project)
 		if err != nil {
 			return Report{}, fmt.Errorf("validate %s: %w", project.Files[0], err)
@@ -42,7 +46,9 @@ func JudgeBy(ctx context.Context, limits Limits, tree Tree, projects []Project,
 				result.Findings = append(result.Findings, found)
 			}
 		}
-		report.Files = append(report.Files, fileReport(project, result))
+		file := fileReport(project, result)
+		file.Reads = slices.Sorted(maps.Keys(from.Reads))
+		report.Files = append(report.Files, file)
 	}
 	slices.SortFunc(report.Files, func(a, b FileReport) int { return cmp.Compare(a.File, b.File) })
 	return report, nil

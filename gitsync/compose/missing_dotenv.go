@@ -16,11 +16,12 @@ func (l *loading) blameDotEnv(variable string) {
 	l.needDotEnv[l.problems[len(l.problems)-1]] = variable
 }
 
-// mergeDotEnvProblems reports a missing .env file once, at the first place that needs it.
-func (l *loading) mergeDotEnvProblems() {
+// mergeDotEnvProblems reports a missing .env file once, at the first place that needs it. It returns
+// false if no such file is missing.
+func (l *loading) mergeDotEnvProblems() bool {
 	file, tree := inside(l.project.Dir, ".env"), l.project.WorkTree
 	if _, found := l.texts[file]; found || l.hasUserVariables() || len(l.project.EnvFiles) > 0 || tree != nil && tree.SkipDotEnv {
-		return
+		return false
 	}
 	var kept []swarm.Finding
 	var names []string
@@ -39,11 +40,12 @@ func (l *loading) mergeDotEnvProblems() {
 		kept = append(kept, f)
 	}
 	if l.problems = kept; len(names) < 2 {
-		return
+		return first >= 0
 	}
 	list := prose.List(names, maxNamedVariables)
 	kept[first].Text = fmt.Sprintf("%s is not in git, so %s are not set; store them with %s", file, list, l.importCommand(file))
 	if tree != nil {
 		kept[first].Text = fmt.Sprintf("%s are not set; set them in %s, or export them and run %s", list, file, upWithVariables(names...))
 	}
+	return true
 }

@@ -35,6 +35,7 @@ type rendered struct {
 	Secrecy    secrecy     `cbor:"255,keyasint,omitempty"`
 
 	Outline develop.Outline `cbor:"260,keyasint,omitzero"`
+	Hidden  hiddenVariables `cbor:"261,keyasint,omitzero"`
 }
 
 func (r rendered) refused() bool {
@@ -56,6 +57,9 @@ func render(ctx context.Context, table *keys.Known, from source, project Project
 	stack, err := l.stack(ctx, scratch)
 	if _, ok := errors.AsType[fatal](err); ok {
 		return rendered{}, err
+	}
+	if stack.Stack.Name == "" && l.hidden.any() {
+		l.refuseMissingFiles()
 	}
 	return l.end(stack, err)
 }
@@ -144,10 +148,12 @@ func (l *loading) end(result rendered, err error) (rendered, error) {
 	slices.SortStableFunc(l.problems, func(a, b swarm.Finding) int {
 		return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Line, b.Line), cmp.Compare(a.Rule, b.Rule), cmp.Compare(a.Text, b.Text))
 	})
-	l.mergeDotEnvProblems()
+	if !l.mergeDotEnvProblems() {
+		l.mergeOptionalProblems()
+	}
 	result.Findings = slices.Compact(l.problems)
 	if result.refused() {
-		return rendered{Findings: result.Findings, Secrets: result.Secrets, SecretUses: result.SecretUses}, nil
+		return rendered{Findings: result.Findings, Secrets: result.Secrets, SecretUses: result.SecretUses, Hidden: l.hidden}, nil
 	}
 	return result, nil
 }

@@ -39,12 +39,14 @@ type loading struct {
 	problems []swarm.Finding
 	secrets  []string // values of encrypted files, which no finding may quote
 	secrecy  secrecy
+	hidden   hiddenVariables
 	resets   []reset
 	outline  develop.Outline
 	nested   bool // a file includes or extends another, and compose-go opens that by itself
 	selects  bool // the project names profiles, and COMPOSE_PROFILES does not count
 
-	needDotEnv map[swarm.Finding]string // see blameDotEnv
+	needDotEnv map[swarm.Finding]string   // see blameDotEnv
+	optional   map[swarm.Finding][]string // see noteOptional
 }
 
 // fatal is an error that no commit mends: the tree could not be read.
@@ -243,6 +245,7 @@ func (l *loading) includeEnv(doc *document, at place, rule, base string, envFile
 			if found != nil {
 				err = found
 			}
+			l.noteHidden(name, data, vars)
 			for key, value := range vars {
 				inner[key] = value
 			}
@@ -293,7 +296,8 @@ func (l *loading) named(doc *document, nodes []*yaml.Node, rule, service string)
 		}
 		problem := escapes(doc.base, name)
 		if strings.HasPrefix(rule, "secrets.") && path.IsAbs(name) {
-			problem = fmt.Sprintf("%s is a host path, but secrets must come from the repository: use ./%s and commit that file, or use environment: NAME and set the variable", name, path.Base(name))
+			problem = fmt.Sprintf("%s is a host path, but secrets must come from the repository: copy it to ./%s, %s",
+				name, path.Base(name), encryptAdvice(inside(doc.base, path.Base(name))))
 		}
 		if problem != "" {
 			l.refuse(place{doc.name, node.Line}, rule, service, "%s", problem)

@@ -18,7 +18,7 @@ func TestFilesWithoutTheirContentAreRefusedByName(t *testing.T) {
 	tree.add("shop/conf/b", []byte("version 1\n"))
 	_, err := Load(t.Context(), Limits{}, tree, Project{Dir: "shop"})
 	const want = "shop/compose.yaml:2: configs.cert.file: shop/cert.pem is a Git LFS pointer whose content has not been fetched; run `git lfs pull`\n" +
-		"shop/compose.yaml:3: secrets.key.file: shop/key is encrypted by git-crypt, and the cluster does not have the key; commit it in plaintext"
+		"shop/compose.yaml:3: secrets.key.file: shop/key is encrypted by git-crypt, and the cluster does not have the key; take it out of git-crypt, and encrypt it with `gitswarm secret encrypt` instead"
 	if err == nil || err.Error() != want {
 		t.Errorf("got  %v\nwant %s", err, want)
 	}

@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/compose-spec/compose-go/v2/types"
@@ -25,24 +26,30 @@ func unsetVariables(from types.ServiceConfig) []string {
 	return unset
 }
 
-// warnUnset warns about a service's unset variables: once for all of them, and once for each that
-// hides a value of its env files.
-func (c *conversion) warnUnset(from types.ServiceConfig, fromFiles map[string]string) {
-	unset := slices.DeleteFunc(unsetVariables(from), func(key string) bool {
-		_, hides := fromFiles[key]
-		if hides {
+// noteUnset records a service's unset variables for warnUnset. One that hides a value of its env files
+// gets its own warning instead.
+func (c *conversion) noteUnset(from types.ServiceConfig, fromFiles map[string]string) {
+	for _, key := range unsetVariables(from) {
+		if _, hides := fromFiles[key]; hides {
 			c.warnKey(from.Name, "environment", "%s has no value, so the container does not get the one from env_file either; remove it from environment", key)
+			continue
 		}
-		return hides
-	})
+		c.unset, c.firstUnset = append(c.unset, key), cmp.Or(c.firstUnset, from.Name)
+	}
+}
+
+// warnUnset warns once about the unset variables of all services.
+func (c *conversion) warnUnset() {
 	file := inside(c.project.Dir, ".env")
-	file += " or with " + c.importCommand(file)
-	switch len(unset) {
+	remedy := "add it to " + file
+	if _, inGit := c.texts[file]; c.project.WorkTree == nil && (!inGit || c.hasUserVariables()) {
+		remedy = "run `gitswarm var set " + c.envTarget() + " NAME=VALUE`"
+	}
+	switch names := sorted(c.unset); len(names) {
 	case 0:
 	case 1:
-		c.warnKey(from.Name, "environment", "%s has no value and is not passed to the container; use %[1]s=VALUE, or set it in %s", unset[0], file)
+		c.warnKey(c.firstUnset, "environment", "%s has no value and is not passed to the container; to set it, %s", names[0], remedy)
 	default:
-		names := prose.List(unset, maxNamedVariables)
-		c.warnKey(from.Name, "environment", "%s have no value and are not passed to the container; use NAME=VALUE, or set them in %s", names, file)
+		c.warnKey(c.firstUnset, "environment", "%s have no value and are not passed to containers; to set one, %s", prose.List(names, maxNamedVariables), remedy)
 	}
 }

@@ -27,6 +27,8 @@ type FileReport struct {
 	Keys   []Key       `json:"keys"`            // by file and line
 
 	Differences []Difference `json:"differences,omitempty"` // from Docker Compose; they do not affect Result
+
+	Reads []string `json:"-"` // as in Loaded
 }
 
 // Key is one key of a compose file, or a remark about one.
@@ -163,7 +165,7 @@ func (r Report) String() string {
 		b.WriteString("no compose file found\n")
 	}
 	if slices.ContainsFunc(r.Files, func(f FileReport) bool { return len(f.Differences) > 0 }) {
-		b.WriteString("for the differences from Docker Compose, see " + differencesPage + "\n")
+		b.WriteString(differencesHint + "\n")
 	}
 	return b.String()
 }

@@ -110,3 +110,16 @@ func mistyped(node *yaml.Node, above string) *pair {
 	}
 	return nil
 }
+
+var (
+	seeLink      = lazyregexp.New(`(^|; )see \[[^]]+\]\([^)]+\)`)
+	markdownLink = lazyregexp.New(`\[([^]]+)\]\([^)]+\)`)
+)
+
+// withoutLinks turns the reference's text about a key into a message. Its links lead to pages that are not installed.
+func withoutLinks(text string) string {
+	if !strings.Contains(text, "](") {
+		return text
+	}
+	return markdownLink.ReplaceAllString(seeLink.ReplaceAllString(text, ""), "$1")
+}

@@ -26,12 +26,22 @@ type Confined struct {
 	Submodules map[string]bool // that a path led to or through
 
 	tree    Tree
-	folders map[string][]Entry // what was listed
+	folders map[string][]Entry     // what was listed
+	omits   func(path string) bool // see OmitIgnored
 }
 
 // Confine is what a compose file may reach of a tree.
 func Confine(tree Tree) *Confined {
 	return &Confined{tree: tree, folders: map[string][]Entry{}, Reads: map[string]bool{}, Encrypted: map[string]bool{}, Submodules: map[string]bool{}}
+}
+
+// OmitIgnored makes the paths that git ignores absent, as they are from a commit, except for one file.
+func (c *Confined) OmitIgnored(except string) {
+	c.omits = func(path string) bool { return path != except }
+}
+
+func (c *Confined) omitted(dir string, entry Entry) bool {
+	return entry.Ignored && c.omits != nil && c.omits(path.Join(dir, entry.Name))
 }
 
 // Refusal is an error that the repository's owner can mend, unlike one of the
@@ -189,7 +199,11 @@ func (c *Confined) List(name string) ([]Entry, error) {
 	if entry.Kind != KindFolder {
 		return nil, refusef("%s is a %s; expected a directory", name, entry.Kind)
 	}
-	return c.entries(name, real)
+	entries, err := c.entries(name, real)
+	if c.omits != nil {
+		entries = slices.DeleteFunc(slices.Clone(entries), func(e Entry) bool { return c.omitted(real, e) })
+	}
+	return entries, err
 }
 
 // sortedTree is a Tree whose listings are sorted by name. Every stack lists the root, so even
@@ -282,6 +296,9 @@ func (c *Confined) step(name, dir, head string) (Entry, error) {
 	i := sort.Search(len(entries), func(i int) bool { return entries[i].Name >= head })
 	if i == len(entries) || entries[i].Name != head {
 		return Entry{}, missing("%s %s", name, MissingFile)
+	}
+	if c.omitted(dir, entries[i]) {
+		return Entry{}, missing("%s %s, because git ignores it", name, MissingFile)
 	}
 	if entries[i].Kind == KindSubmodule {
 		return Entry{}, refusef("%s needs the submodule %s, which is not checked out: run `git submodule update --init --recursive`", name, path.Join(dir, head))

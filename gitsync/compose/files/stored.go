@@ -36,7 +36,7 @@ func Filtered(head []byte) error {
 	case InLFS(head):
 		return &Unusable{"is a Git LFS pointer whose content has not been fetched; run `git lfs pull`"}
 	case bytes.HasPrefix(head, gitCrypt):
-		return &Unusable{"is encrypted by git-crypt, and the cluster does not have the key; commit it in plaintext"}
+		return &Unusable{"is encrypted by git-crypt, and the cluster does not have the key; take it out of git-crypt, and encrypt it with `gitswarm secret encrypt` instead"}
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/gitswarm/gitswarm/internal/util/interpolate"
 	"github.com/gitswarm/gitswarm/internal/util/yamlnode"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -20,6 +21,9 @@ type Closed struct {
 	// placeholder is "" for a plaintext file. Read is called once per file.
 	Read func(name string) (text []byte, hidden string)
 
+	// Hidden reports whether a variable may get its value from an encrypted file. If it is nil, any may.
+	Hidden func(variable string) bool
+
 	files map[string]parsedFile
 }
 
@@ -30,7 +34,7 @@ type parsedFile struct {
 }
 
 // MayMend reports whether an error might disappear once the project's files are decrypted. This is
-// the case if a variable is not set, or if the rejected value is encrypted or contains a variable.
+// the case if a variable is not set, or if the rejected value is encrypted or has a hidden variable.
 func (c *Closed) MayMend(refusal swarm.Finding) bool {
 	file := c.file(refusal.File)
 	if refusal.Code == swarm.FindingUnsetVariable || file.placeholder != "" && file.empty {
@@ -47,7 +51,7 @@ func (c *Closed) MayMend(refusal swarm.Finding) bool {
 	if refusal.Rule == "" && refusal.Line > 1 {
 		line = refusal.Line
 	}
-	return mayDependOnSecret(value, file.placeholder, line, map[*yaml.Node]bool{})
+	return c.mayDependOnSecret(value, file.placeholder, line, map[*yaml.Node]bool{})
 }
 
 func (c *Closed) file(name string) parsedFile {
@@ -96,16 +100,23 @@ func (r *Known) find(node *yaml.Node, path string) (*Known, *yaml.Node) {
 	return r, node
 }
 
-// mayDependOnSecret reports whether a value contains a variable or an encrypted placeholder. If
+// mayDependOnSecret reports whether a value contains a hidden variable or an encrypted placeholder. If
 // line is not 0, only scalars on that line are considered.
-func mayDependOnSecret(node *yaml.Node, placeholder string, line int, seen map[*yaml.Node]bool) bool {
+func (c *Closed) mayDependOnSecret(node *yaml.Node, placeholder string, line int, seen map[*yaml.Node]bool) bool {
 	if node == nil || seen[node] {
 		return false
 	}
 	seen[node] = true
 	if node.Kind == yaml.ScalarNode && (line == 0 || node.Line == line) {
-		return strings.Contains(strings.ReplaceAll(node.Value, "$$", ""), "$") || placeholder != "" && strings.Contains(node.Value, placeholder)
+		return c.hasHiddenVariable(node.Value) || placeholder != "" && strings.Contains(node.Value, placeholder)
 	}
-	return mayDependOnSecret(node.Alias, placeholder, line, seen) ||
-		slices.ContainsFunc(node.Content, func(child *yaml.Node) bool { return mayDependOnSecret(child, placeholder, line, seen) })
+	return c.mayDependOnSecret(node.Alias, placeholder, line, seen) ||
+		slices.ContainsFunc(node.Content, func(child *yaml.Node) bool { return c.mayDependOnSecret(child, placeholder, line, seen) })
+}
+
+func (c *Closed) hasHiddenVariable(text string) bool {
+	references := strings.Split(strings.ReplaceAll(text, "$$", ""), "$")[1:]
+	return slices.ContainsFunc(references, func(rest string) bool {
+		return c.Hidden == nil || c.Hidden(interpolate.Name(strings.TrimPrefix(rest, "{")))
+	})
 }

@@ -134,7 +134,7 @@ func (r *Known) Unknown(key string) string {
 		}
 	}
 	if best == "" {
-		return "unknown key; see docs/reference/compose.md for the valid keys, or use the prefix x- for an extension field"
+		return "unknown key; check its spelling and indentation, or use the prefix x- for an extension field"
 	}
 	return fmt.Sprintf("unknown key; did you mean %s?", best)
 }

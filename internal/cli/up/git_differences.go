@@ -33,7 +33,7 @@ func (s *snapshot) differencesInGit() (lines []string) {
 		}
 	}
 	if len(uncommitted) > 0 {
-		lines = append(lines, fmt.Sprintf("git ignores %s, which the project needs → commit that, with `gitswarm secret encrypt` if it is secret", few(uncommitted)))
+		lines = append(lines, fmt.Sprintf("git ignores %s, which the project needs → encrypt what is secret with `gitswarm secret encrypt FILE`, then commit", few(uncommitted)))
 	}
 	for _, context := range s.outline.Contexts {
 		if names := s.ignoredBelow(context.Dir, func(name string) bool { return s.paths[name] != nil && name != s.envFile() }); len(names) > 0 {
@@ -69,7 +69,7 @@ func (s *snapshot) mountInGit(source string, writable bool) (lines []string) {
 	case !inside || !exists(s.abs(".git")) && !within(source, s.hostDir()):
 		return []string{shown + " is outside the repository and cannot be mounted → use a named volume, or an absolute path on the node"}
 	case isFile && s.ignored(name, false) || isFile && name == s.envFile() && s.variables != nil:
-		return []string{shown + " is not in git and cannot be mounted → commit it, or use env_file or a secret"}
+		return []string{shown + " is not in git and cannot be mounted → encrypt it with `gitswarm secret encrypt FILE` if it is secret, then commit it"}
 	case !isFile && s.isDataDir(name) && writable:
 		return []string{shown + " becomes a volume, which starts with a copy of its files if you switch before `gitswarm down`"}
 	case !isFile && s.isDataDir(name):
