@@ -75,7 +75,7 @@ func loadRules(path string) (*rulefile.Set, error) {
 		}
 		return set, nil
 	}
-	root, _, err := worktree.Find(path)
+	root, _, err := worktree.FindUnpacked(path)
 	if err != nil {
 		return nil, err
 	}

@@ -25,7 +25,8 @@ func Command(a *cli.App) *cobra.Command {
 			"wide. It also names the documented ways in which each stack runs differently than under Docker Compose.\n\n" +
 			"The command searches each PATH and its subdirectories for stacks in the same way that the cluster\n" +
 			"searches a git repository, using gitswarm.yaml if it exists. If it skips a file that looks like a stack,\n" +
-			"it lists the file and the reason.\n\n" +
+			"it lists the file and the reason. Files that git ignores are left out, as they are from a commit. Only a\n" +
+			"stack's .env is read anyway, in place of the variables that the cluster stores.\n\n" +
 			"The exit code is 1 if a stack is refused.",
 		Example: "  gitswarm validate .\n  gitswarm validate . --env staging\n  gitswarm validate . --profile debug\n  gitswarm validate shop/compose.yaml -o json",
 		Args:    cobra.MinimumNArgs(1),
@@ -78,7 +79,11 @@ func writeReport(a *cli.App, report validation, wide bool) {
 			list.Add(string(key.Class), fmt.Sprintf("%s:%d", key.File, key.Line), cli.OrDash(key.Key), cli.OrDash(key.Text))
 		}
 		for _, d := range file.Differences {
-			list.Add("differs", file.File, d.ID, cli.OrDash(strings.Join(d.Services, ", ")))
+			text := differenceTexts[d.ID]
+			if len(d.Services) > 0 {
+				text = strings.Join(d.Services, ", ") + ": " + text
+			}
+			list.Add("differs", file.File, d.ID, text)
 		}
 	}
 	for _, over := range report.PassedOver {

@@ -75,7 +75,7 @@ func (v *validation) validate(ctx context.Context, name, environment string) err
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // a short run with a small heap and much garbage
 	// Stacks are loaded one at a time, so further threads would only spin while the loader works.
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	root, below, err := worktree.Find(name)
+	root, below, err := worktree.FindUnpacked(name)
 	if err != nil {
 		return fmt.Errorf("validate: %w", err)
 	}
@@ -88,6 +88,10 @@ func (v *validation) validate(ctx context.Context, name, environment string) err
 	if err != nil {
 		return fmt.Errorf("validate %s: %w", name, err)
 	}
+	if ignored := gitsync.Ignored(root); !ignored(below, entry.IsDir()) { // otherwise nothing would be left to validate
+		folder.Omit = ignored
+	}
+	tree := newWorkTree(root, folder.Omit)
 	search := gitsync.Search{Path: below, Environment: environment, Rule: swarm.DiscoverAll, Repository: strings.ToLower(filepath.Base(root))}
 	if below == "." || !entry.IsDir() && path.Dir(below) == "." {
 		search.Path = ""
@@ -101,7 +105,7 @@ func (v *validation) validate(ctx context.Context, name, environment string) err
 	}
 	some := false
 	for _, search.Environment = range environments {
-		here, err := v.stacks(ctx, folder, root, search, below, entry.IsDir())
+		here, err := v.stacks(ctx, folder, tree, search, below, entry.IsDir())
 		if err != nil {
 			return fmt.Errorf("validate %s: %w", name, err)
 		}
@@ -116,7 +120,11 @@ func (v *validation) validate(ctx context.Context, name, environment string) err
 			return fmt.Errorf("validate %s: %w", name, err)
 		}
 		if found {
-			return v.judge(ctx, root, gitsync.Discovered{Stacks: []gitsync.Found{alone}, Rules: &rulefile.Set{}})
+			rules, err := gitsync.FindRules(folder)
+			if err != nil {
+				return fmt.Errorf("validate %s: %w", name, err)
+			}
+			return v.judge(ctx, tree, gitsync.Discovered{Stacks: []gitsync.Found{alone}, Rules: rules})
 		}
 		if data, err := os.ReadFile(filepath.Join(root, below)); err == nil && compose.Recognise(data) {
 			return fmt.Errorf("validate %s: no service has an image; if this is an override file, list it with its base file under files: in gitswarm.yaml", name)
@@ -127,7 +135,7 @@ func (v *validation) validate(ctx context.Context, name, environment string) err
 
 // stacks judges the stacks of one environment: all of them, or those that a file
 // belongs to. It reports whether there was something to say.
-func (v *validation) stacks(ctx context.Context, folder *gitsync.Folder, root string, search gitsync.Search, below string, all bool) (bool, error) {
+func (v *validation) stacks(ctx context.Context, folder *gitsync.Folder, tree compose.Tree, search gitsync.Search, below string, all bool) (bool, error) {
 	found, err := gitsync.Discover(folder, search)
 	if refused, ok := errors.AsType[*gitsync.ListingError](err); ok {
 		v.add(compose.Report{Files: []compose.FileReport{refusedFile(refused.Findings)}}, nil)
@@ -151,11 +159,18 @@ func (v *validation) stacks(ctx context.Context, folder *gitsync.Folder, root st
 	if !all {
 		found.PassedOver = nil
 	}
-	return len(found.Stacks)+len(found.PassedOver) > 0, v.judge(ctx, root, found)
+	some := len(found.Stacks)+len(found.PassedOver) > 0
+	if nested := path.Join(search.Path, rulefile.Folder); some && search.Path != "" {
+		if _, err := folder.Stat(nested); err == nil {
+			const text = "policies apply only from the root of the repository: move them there, or validate a copy outside this repository"
+			v.add(compose.Report{}, []swarm.Finding{{File: nested, Text: text}})
+		}
+	}
+	return some, v.judge(ctx, tree, found)
 }
 
 // judge adds what becomes of stacks, and which files are none.
-func (v *validation) judge(ctx context.Context, root string, found gitsync.Discovered) error {
+func (v *validation) judge(ctx context.Context, tree compose.Tree, found gitsync.Discovered) error {
 	var projects []compose.Project
 	var report compose.Report
 	for _, stack := range found.Stacks {
@@ -175,7 +190,7 @@ func (v *validation) judge(ctx context.Context, root string, found gitsync.Disco
 	if err != nil {
 		return err
 	}
-	judged, err := compose.JudgeBy(ctx, compose.Limits{}, newWorkTree(root), projects,
+	judged, err := compose.JudgeBy(ctx, compose.Limits{}, tree, projects,
 		func(stack swarm.Stack, place func(string, string) (string, int)) []swarm.Finding {
 			hints := quorum.Hints(&stack, func(service *swarm.Service) int { return service.Replicas }, place)
 			return slices.Concat(found.Rules.Offences(stack, time.Now(), place), ungranted(builtin, stack, place), hints)
@@ -184,7 +199,17 @@ func (v *validation) judge(ctx context.Context, root string, found gitsync.Disco
 		return err
 	}
 	report.Files = append(report.Files, judged.Files...)
-	v.add(report, found.PassedOver)
+	reads := map[string][]string{}
+	for i, file := range report.Files {
+		reads[file.File], report.Files[i].Reads = append(reads[file.File], file.Reads...), nil
+	}
+	over := found.Unused(func(f gitsync.Found) []string {
+		if len(f.Files) == 0 {
+			return nil
+		}
+		return reads[f.Files[0]]
+	})
+	v.add(report, over)
 	return nil
 }
 

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/internal/util/fsutil/worktree"
 )
@@ -18,9 +17,9 @@ type workTree struct {
 	listings map[string][]compose.Entry
 }
 
-func newWorkTree(root string) *workTree {
+func newWorkTree(root string, ignored func(name string, isDir bool) bool) *workTree {
 	return &workTree{
-		Tree:     compose.FromWorkTree(root, gitsync.Ignored(root)),
+		Tree:     compose.FromWorkTree(root, ignored),
 		missing:  worktree.MissingSubmodules(root),
 		listings: map[string][]compose.Entry{},
 	}

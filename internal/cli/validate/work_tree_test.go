@@ -32,7 +32,7 @@ func TestWorkTreeCachesListings(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	tree := newWorkTree(root)
+	tree := newWorkTree(root, nil)
 	counter := countingTree{tree.Tree, map[string]int{}}
 	tree.Tree = counter
 	for _, name := range []string{"shop/compose.yaml", "blog/compose.yaml"} {
@@ -55,7 +55,7 @@ func TestWorkTreeSaysHowToCheckOutASubmodule(t *testing.T) {
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	if _, err := files.Confine(newWorkTree(root)).Read("theme/site.css", 1); err == nil || !strings.Contains(err.Error(), "git submodule update --init") {
+	if _, err := files.Confine(newWorkTree(root, nil)).Read("theme/site.css", 1); err == nil || !strings.Contains(err.Error(), "git submodule update --init") {
 		t.Errorf("got %v, want the command that checks it out", err)
 	}
 }
@@ -66,7 +66,7 @@ func TestWorkTreeExposesGitLFSPointers(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(root, "cert.pem"), []byte(pointer), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if head, err := files.Confine(newWorkTree(root)).Head("cert.pem"); err != nil || !files.InLFS(head) {
+	if head, err := files.Confine(newWorkTree(root, nil)).Head("cert.pem"); err != nil || !files.InLFS(head) {
 		t.Errorf("Head = %q, %v; want the pointer", head, err)
 	}
 }

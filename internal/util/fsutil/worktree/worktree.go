@@ -57,11 +57,14 @@ func Find(path string) (root, rel string, err error) {
 	return root, filepath.ToSlash(rel), nil
 }
 
-// repositoryRoot returns the nearest directory at or above dir that contains .git, or "". The search
+// repositoryRoot returns the nearest directory at or above dir that contains .git, or "".
+func repositoryRoot(dir string) string { return nearestWith(dir, ".git") }
+
+// nearestWith returns the nearest directory at or above dir that contains name, or "". The search
 // ends at the directory that is its own parent, which on Windows is a drive, not "/".
-func repositoryRoot(dir string) string {
+func nearestWith(dir, name string) string {
 	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
-		if _, err := os.Stat(filepath.Join(dir, ".git")); err == nil {
+		if _, err := os.Stat(filepath.Join(dir, name)); err == nil {
 			return dir
 		}
 	}
