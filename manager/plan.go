@@ -90,7 +90,7 @@ func (p *planner) plan(ctx context.Context) (result control.PlanResult, err erro
 		c.addFindings(p.ambiguousNames(ctx, c))
 		result.Stacks = append(result.Stacks, p.stack(ctx, c, declared))
 	}
-	result.Stacks = append(result.Stacks, p.removals(ctx, discovered.Stacks, change)...)
+	result.Stacks = append(result.Stacks, p.removals(ctx, discovered, change)...)
 	result.Stacks = slices.DeleteFunc(result.Stacks, func(s control.StackPlan) bool { return p.request.Stack != "" && s.Name != p.request.Stack })
 	p.planJoint(ctx, change, result.Stacks)
 	p.planBlockedRenames(change, result.Stacks)
@@ -312,7 +312,7 @@ func (p *planner) stack(ctx context.Context, c *candidate, declared []swarm.Allo
 	stackView.LockHolders = lockHolders(p.view.Keyspace(c.found.Name), stackView.Accepted)
 	stackView.Record.Removing, stackView.Record.ScaleEnds = false, c.plannedScaleEnds(stackView)
 	plan.Plan, plan.Interrupted = reconciler.Diff(stackView), reconciler.Interrupted(stackView)
-	plan.Findings = append(slices.Clip(plan.Findings), c.quorumHints(stackView, plan.Plan)...)
+	plan.Findings = slices.Concat(plan.Findings, c.quorumHints(stackView, plan.Plan), c.backupStops())
 	for _, f := range p.discardedFiles(ctx, running, c.stack, plan.Plan) {
 		f.File, f.Line = c.place(f.Service, "volumes")
 		plan.Findings = append(slices.Clip(plan.Findings), f)
@@ -353,10 +353,10 @@ func (p *planner) stack(ctx context.Context, c *candidate, declared []swarm.Allo
 }
 
 // removals are the plans of stacks that the commit no longer has.
-func (p *planner) removals(ctx context.Context, found []gitsync.Found, change *proposal) []control.StackPlan {
+func (p *planner) removals(ctx context.Context, discovered gitsync.Discovered, change *proposal) []control.StackPlan {
 	var plans []control.StackPlan
-	there := make(map[swarm.StackName]bool, len(found))
-	for _, f := range found {
+	there := make(map[swarm.StackName]bool, len(discovered.Stacks))
+	for _, f := range discovered.Stacks {
 		there[f.Name] = true
 	}
 	for record := range p.view.EachStack() {
@@ -374,7 +374,7 @@ func (p *planner) removals(ctx context.Context, found []gitsync.Found, change *p
 		}
 		stackView.Record.Removing, stackView.Accepted = true, nil
 		plan := control.StackPlan{Name: record.Name, Plan: reconciler.Diff(stackView), Ports: status.PortChanges(stackView.Healthy, nil)}
-		plan.Findings = p.discardedFiles(ctx, stackView, nil, plan.Plan)
+		plan.Findings = append(removalReasons(discovered, record.Path), p.discardedFiles(ctx, stackView, nil, plan.Plan)...)
 		if p.view.Keyspace(record.Name).KeyCount() > 0 {
 			plan.Plan.Steps[0].Why += "; its keys in the key-value store are kept for 7 days"
 		}
