@@ -94,7 +94,9 @@ func TestWorkflowStoredVariablesAreNeverShown(t *testing.T) {
 
 	must(t, w.repo.Write(map[string]string{".gitignore": ".env\n", "shop/.env": settings + "NOTE=a\nDB_PASSWORD=b\nLOCAL=c\n"}))
 	expect(t, "validate", run(0, "", "validate "+w.repo.Work), "git ignores this file")
-	expect(t, "the plan of a work tree", run(0, "", "plan "+w.repo.Work), "git ignores", "changes nothing")
+	if out := run(0, "", "plan "+w.repo.Work); !strings.Contains(out, "changes nothing") || strings.Contains(out, "var import") {
+		t.Errorf("the plan of a work tree must use the stored variables, and not suggest replacing them:\n%s", out)
+	}
 
 	backup, key := filepath.Join(t.TempDir(), "cluster.gsb"), filepath.Join(t.TempDir(), "key")
 	must(t, os.WriteFile(key, []byte(random()+random()), 0o600))

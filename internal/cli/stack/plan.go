@@ -159,11 +159,14 @@ func fetchPlan(ctx context.Context, a *cli.App, what string, query url.Values) (
 	case isPath && query.Has("against"):
 		return plan, fmt.Errorf("plan %s: cannot merge a directory; commit and push it, then plan that branch with --against %s", what, query.Get("against"))
 	case isPath:
-		archive, err := packForPlan(ctx, a, query.Get("source"), what)
+		archive, omitted, err := packForPlan(ctx, a, query.Get("source"), what)
 		if err != nil {
 			return plan, err
 		}
-		return plan, client.Call(ctx, http.MethodPost, "/v1/plan/tree", query, archive, "application/x-tar", &plan)
+		if err = client.Call(ctx, http.MethodPost, "/v1/plan/tree", query, archive, "application/x-tar", &plan); err == nil {
+			warnOfEnvFiles(ctx, a, plan, omitted)
+		}
+		return plan, err
 	case strings.HasPrefix(what, ".") || strings.HasPrefix(what, "/"):
 		return plan, fmt.Errorf("plan %s: not a directory; pass the directory that contains the stacks, or a branch, tag or commit", what)
 	}

@@ -10,19 +10,62 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/util/fsutil/worktree"
 	"github.com/gitswarm/gitswarm/manager/status"
 )
 
-// packForPlan archives a directory without the .env files that git ignores, and warns about them. A
+// An envFile is a .env file that a plan leaves out.
+type envFile struct {
+	dir   string // in the uploaded tree
+	shown string // its path from the working directory
+}
+
+// warnOfEnvFiles says how to store the variables of the planned stacks that have none yet. For the others, the
+// file may be out of date, so importing it could undo a change such as a password rotation.
+func warnOfEnvFiles(ctx context.Context, a *cli.App, plan control.Plan, omitted []envFile) {
+	var stored []control.Variable
+	if len(omitted) > 0 && a.Get(ctx, "/v1/variables", nil, &stored) != nil {
+		return // the caller's role may not list variables, and then it cannot store them either
+	}
+	for _, file := range omitted {
+		name := "STACK"
+		for _, stack := range plan.Stacks {
+			if stackDir(stack) == file.dir {
+				name = stack.Name
+			}
+		}
+		isStored := func(v control.Variable) bool {
+			return !v.Preview && !v.Generated && (v.Stack == name || name == "STACK")
+		}
+		if !slices.ContainsFunc(stored, isStored) {
+			fmt.Fprintf(a.Stderr, "warning: git ignores %s, so the plan does not use it; store its variables with `gitswarm var import %s %[1]s`\n",
+				file.shown, name)
+		}
+	}
+}
+
+// stackDir returns the directory of a planned stack, or "" if the plan does not show it.
+func stackDir(stack control.PlannedStack) string {
+	switch {
+	case len(stack.Files) > 0:
+		return path.Dir(stack.Files[0])
+	case stack.Problem != nil && len(stack.Problem.Findings) > 0:
+		return path.Dir(stack.Problem.Findings[0].File)
+	}
+	return ""
+}
+
+// packForPlan archives a directory without the .env files that git ignores, and returns those. A
 // commit would not have them, so the plan must use the stored variables instead.
-func packForPlan(ctx context.Context, a *cli.App, source, dir string) (*bytes.Buffer, error) {
+func packForPlan(ctx context.Context, a *cli.App, source, dir string) (_ *bytes.Buffer, omitted []envFile, err error) {
 	root, below, err := worktree.Find(dir)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	var all *bytes.Buffer
 	top := below // the archive's root, as a path in the repository
@@ -33,7 +76,7 @@ func packForPlan(ctx context.Context, a *cli.App, source, dir string) (*bytes.Bu
 		all, err = packUpload(ctx, a, source, dir, dir)
 	}
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	var kept bytes.Buffer
 	ignored, from, to := worktree.Ignored(root), tar.NewReader(all), tar.NewWriter(&kept)
@@ -41,20 +84,19 @@ func packForPlan(ctx context.Context, a *cli.App, source, dir string) (*bytes.Bu
 		header, err := from.Next()
 		switch {
 		case errors.Is(err, io.EOF):
-			return &kept, to.Close()
+			return &kept, omitted, to.Close()
 		case err != nil:
-			return nil, err
+			return nil, nil, err
 		case path.Base(header.Name) == ".env" && ignored(path.Join(top, header.Name), false):
 			name, _ := filepath.Rel(below, path.Join(top, header.Name)) // both are relative to the root
-			fmt.Fprintf(a.Stderr, "warning: git ignores %s, so the plan does not use it; store its variables with `gitswarm var import STACK %[1]s`\n",
-				path.Join(dir, filepath.ToSlash(name)))
+			omitted = append(omitted, envFile{dir: path.Dir(header.Name), shown: path.Join(dir, filepath.ToSlash(name))})
 			continue
 		}
 		if err := to.WriteHeader(header); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		if _, err := io.Copy(to, from); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 	}
 }
