@@ -175,7 +175,7 @@ func restoreSnapshot(ctx context.Context, target *offsite.Target, repository res
 func (c *offsiteCall) packSnapshot(ctx context.Context, volumes volumeStore, repository restic.Repository) error {
 	backup := c.request.Backup
 	if _, free, err := volumes.MeasureVolume(ctx, backup.Volume); err == nil && free < backup.Size {
-		return fmt.Errorf("unpacking the incremental backup needs %s of disk space, but only %s are free; read it with restic instead (see docs/guides/volume-backups.md#off-site-backups)",
+		return fmt.Errorf("unpacking the incremental backup needs %s of disk space, but only %s are free; free up space on the node, or read the repository in the bucket with restic",
 			bytesize.Text(backup.Size), bytesize.Text(free))
 	}
 	send := func(frame swarm.VolumeFrame) error { return c.up.Send(&wire.UpFrame{Volume: &frame}) }

@@ -39,7 +39,7 @@ func (s *Server) checkTraefikMigration(ctx context.Context) error {
 	if lost = append(claims.LostWithTraefik(stacks, s.View().Grants()), lost...); len(lost) == 0 {
 		return nil
 	}
-	return Conflict("the Traefik labels do not cover everything that Traefik is configured to do:\n- "+strings.Join(lost, "\n- ")+"\n", "move this configuration into the stacks as described in docs/guides/https.md, then pass --force to enable the labels despite this list")
+	return Conflict("the Traefik labels do not cover everything that Traefik is configured to do:\n- "+strings.Join(lost, "\n- ")+"\n", "move this configuration into the stacks as listed, then pass --force to enable the labels despite this list")
 }
 
 // stacksWithIgnoredLabels returns a source's stacks that define routes with Traefik labels while

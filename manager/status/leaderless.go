@@ -49,5 +49,5 @@ func (l *Leaderless) Say() {
 	}
 	l.Text = fmt.Sprintf("quorum lost: %d of %d managers are unreachable: %s. Containers keep running, but no changes can be made",
 		len(l.Unreachable), l.Managers.Of, strings.Join(l.Unreachable, ", "))
-	l.Remedy = "start them or repair the network; if they are permanently lost, see docs/guides/disaster-recovery.md and run: gitswarm init --force-new-cluster"
+	l.Remedy = "start them or repair the network; if they are permanently lost, make sure that they stay off, and run on one remaining manager: gitswarm init --force-new-cluster"
 }

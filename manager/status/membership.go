@@ -60,7 +60,7 @@ func (s Standing) Explain() (text, remedy string) {
 		return "this manager is locked", "run `gitswarm cluster unlock` with the key from `gitswarm cluster unlock-key` on another manager"
 	case IsJoining:
 		// Do not suggest leaving: this may be the only manager, and the cause as simple as a full disk.
-		return "this node is part of a cluster but is not ready: " + s.Why, "run `gitswarm doctor` to check this node, and see docs/guides/troubleshooting.md"
+		return "this node is part of a cluster but is not ready: " + s.Why, "run `gitswarm doctor` to check this node, and read its log with `journalctl -u gitswarm`"
 	case IsRemoved:
 		return "this node was removed from its cluster: its containers were stopped and its volumes were kept",
 			"use one of the cluster's managers; to reuse this host, run `gitswarm leave` on it, then `gitswarm join`"

@@ -127,7 +127,7 @@ func (t *term) target(ctx context.Context, view *store.View, volume swarm.Volume
 	if err != nil {
 		return target{}, err
 	}
-	return target{}, fmt.Errorf("%w for volume %s; add x-gitswarm: {backup: …} to the service that uses it (see docs/guides/volume-backups.md)", errUnconfigured, view.VolumeName(volume).Shown())
+	return target{}, fmt.Errorf("%w for volume %s; add x-gitswarm: {backup: {schedule: \"15 3 * * *\"}} to the service that uses it", errUnconfigured, view.VolumeName(volume).Shown())
 }
 
 // minHealthyTime is how long a task must be healthy before a backup or restore command runs in it.
