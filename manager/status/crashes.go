@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/util/bytesize"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -46,7 +47,7 @@ func (s Snapshot) crashProblems(r swarm.StackRecord) (found []Problem) {
 			return t.Service != id || t.Spec != service.Spec || t.Generation != r.Generation[service.Name] || t.Job || t.Run != nil ||
 				t.Created.Before(r.Stop.Started) // the stop resolved its problems
 		})
-		oom, killed := s.oomProblem(current)
+		oom, killed := s.oomProblem(current, service.Task.Limits.Memory)
 		if killed {
 			found = append(found, oom)
 		}
@@ -135,7 +136,7 @@ func (s Snapshot) recentCrashes(history []swarm.Task) []swarm.Task {
 }
 
 // oomProblem describes the most recent OOM kill among the tasks of a service.
-func (s Snapshot) oomProblem(tasks []swarm.Task) (problem Problem, found bool) {
+func (s Snapshot) oomProblem(tasks []swarm.Task, limit int64) (problem Problem, found bool) {
 	for _, t := range tasks {
 		at, victim := t.Status.LastOOMKill, "a process of "+s.nameOf(t)
 		if t.Status.OOM && crashed(t) {
@@ -144,10 +145,26 @@ func (s Snapshot) oomProblem(tasks []swarm.Task) (problem Problem, found bool) {
 		if s.Now.Sub(at) < oomWindow && at.After(problem.Since) {
 			found, problem = true, Problem{
 				Code: codeOOMKilled, Subject: string(t.Service), Service: t.Service, Node: s.Hostname(t.Node), Since: at,
-				Text:    fmt.Sprintf("ran out of memory: the kernel killed %s %s ago", victim, s.age(at)),
-				Command: "gitswarm stats " + string(t.Service),
+				Text:    fmt.Sprintf("ran out of memory: the kernel killed %s %s ago. %s", victim, s.age(at), s.memoryAdvice(t.Node, limit)),
+				Command: "gitswarm stats " + string(t.Service) + " --since 1d",
 			}
 		}
 	}
 	return problem, found
+}
+
+// memoryAdvice suggests a memory limit after an OOM kill. A limit hides how much the process wanted, so the
+// suggestion is half as much again. A higher limit would not help if it was the node that ran out.
+func (s Snapshot) memoryAdvice(id swarm.NodeID, limit int64) string {
+	node := s.node(id).Description
+	total, raised := node.Resources.Memory, limit+limit/2
+	switch {
+	case limit == 0 && total == 0:
+		return "Set a memory limit to protect the node's other services"
+	case limit == 0:
+		return fmt.Sprintf("It has no memory limit; one such as %s would protect the node's other services", bytesize.Limit(total/2))
+	case node.Health.LowMemory || total > 0 && raised > total:
+		return fmt.Sprintf("Its node has no room for a limit above %s, so move it or reduce what it uses", bytesize.Text(limit))
+	}
+	return fmt.Sprintf("Unless it leaks, raise its memory limit from %s to %s", bytesize.Text(limit), bytesize.Limit(raised))
 }

@@ -2,6 +2,7 @@ package status
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -69,5 +70,16 @@ func TestStartDoesNotBringBackAnOOMKillFromBeforeTheStop(t *testing.T) {
 	e.Stacks[0].Stop.Started, e.Tasks["shop"][0].Status.State = noon.Add(-time.Minute), swarm.TaskStopped
 	if got := e.crashProblems(e.Stacks[0]); len(got) > 0 {
 		t.Errorf("after the start, got %+v", got)
+	}
+}
+
+func TestAnOOMKillSuggestsALimitThatFitsTheNode(t *testing.T) {
+	node := swarm.Node{ID: "n1", Description: swarm.NodeDescription{Resources: swarm.Resources{Memory: 4 << 30}}}
+	s := Snapshot{Now: noon, Nodes: []swarm.Node{node}}
+	task := swarm.Task{Service: "shop/web", Node: "n1", Status: swarm.TaskStatus{LastOOMKill: noon.Add(-time.Minute)}}
+	for limit, want := range map[int64]string{256 << 20: "from 256.0MiB to 384M", 0: "one such as 2G", 3 << 30: "no room"} {
+		if problem, _ := s.oomProblem([]swarm.Task{task}, limit); !strings.Contains(problem.Text, want) {
+			t.Errorf("with a limit of %d: got %q, want %q in it", limit, problem.Text, want)
+		}
 	}
 }

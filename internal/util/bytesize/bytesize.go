@@ -27,3 +27,16 @@ func Exact(n int64) string {
 	}
 	return fmt.Sprintf("%d bytes", n)
 }
+
+// Limit rounds n up to a memory limit as one would write it in a Compose file, such as "384M" or "2G".
+func Limit(n int64) string {
+	step := int64(16) // MiB; at most a quarter of a large limit
+	for step<<23 <= n {
+		step *= 2
+	}
+	mib := (max(n, 1) + step<<20 - 1) / (step << 20) * step
+	if mib%1024 == 0 {
+		return fmt.Sprintf("%dG", mib/1024)
+	}
+	return fmt.Sprintf("%dM", mib)
+}
