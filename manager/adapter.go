@@ -11,6 +11,7 @@ import (
 	"github.com/gitswarm/gitswarm/manager/internal/imageupdate"
 	"github.com/gitswarm/gitswarm/manager/internal/standby"
 	"github.com/gitswarm/gitswarm/manager/internal/traffic"
+	"github.com/gitswarm/gitswarm/manager/internal/usagequery"
 	"github.com/gitswarm/gitswarm/manager/internal/volumeops"
 	"github.com/gitswarm/gitswarm/manager/volumebackup"
 	"github.com/gitswarm/gitswarm/manager/volumes"
@@ -30,11 +31,12 @@ type agents struct {
 	traffic traffic.Nodes
 	routes  traffic.Responder
 	usage   measurer
+	history usagequery.Streams
 }
 
 func adaptAgents(nodes Agents) (a agents) {
 	if d, ok := nodes.(*dispatcher.Dispatcher); ok {
-		return agents{d, d, d, d, d, d, d, d} // without keys, so that the compiler checks every field
+		return agents{d, d, d, d, d, d, d, d, d} // without keys, so that the compiler checks every field
 	}
 	a.volumes, _ = nodes.(volumeops.VolumeAgents)
 	a.sync, _ = nodes.(volumes.Syncer)
@@ -44,6 +46,7 @@ func adaptAgents(nodes Agents) (a agents) {
 	a.traffic, _ = nodes.(traffic.Nodes)
 	a.routes, _ = nodes.(traffic.Responder)
 	a.usage, _ = nodes.(measurer)
+	a.history, _ = nodes.(usagequery.Streams)
 	return a
 }
 

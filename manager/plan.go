@@ -317,6 +317,10 @@ func (p *planner) stack(ctx context.Context, c *candidate, declared []swarm.Allo
 		f.File, f.Line = c.place(f.Service, "volumes")
 		plan.Findings = append(slices.Clip(plan.Findings), f)
 	}
+	for _, f := range lowMemoryLimits(ctx, p.agents.history, stackView) {
+		f.File, f.Line = c.placeMemoryLimit(f)
+		plan.Findings = append(slices.Clip(plan.Findings), f)
+	}
 
 	stackView = p.asPlaced(c, stackView)
 	stackView.Planned = p.planned
