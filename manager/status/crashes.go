@@ -145,8 +145,8 @@ func (s Snapshot) oomProblem(tasks []swarm.Task, limit int64) (problem Problem, 
 		if s.Now.Sub(at) < oomWindow && at.After(problem.Since) {
 			found, problem = true, Problem{
 				Code: codeOOMKilled, Subject: string(t.Service), Service: t.Service, Node: s.Hostname(t.Node), Since: at,
-				Text:    fmt.Sprintf("ran out of memory: the kernel killed %s %s ago. %s", victim, s.age(at), s.memoryAdvice(t.Node, limit)),
-				Command: "gitswarm stats " + string(t.Service) + " --since 1d",
+				Text:   fmt.Sprintf("ran out of memory: the kernel killed %s %s ago. %s", victim, s.age(at), s.memoryAdvice(t.Node, limit)),
+				Action: action(viewUsage, "stats", t.Service, "--since 1d"),
 			}
 		}
 	}
