@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -15,11 +16,18 @@ import (
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/usage"
 	"github.com/gitswarm/gitswarm/internal/usage/chart"
+	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/status"
 )
 
 // historyFlags are the flags of `stats` that select the past.
 type historyFlags struct{ since, until, node string }
+
+// stackReport is the output of `stats STACK --since`.
+type stackReport struct {
+	chart.StackUsage
+	Paths chart.StackPaths `json:"paths"`
+}
 
 func printUsageHistory(ctx context.Context, a *cli.App, target string, flags historyFlags) error {
 	stack, service, qualified := strings.Cut(target, "/")
@@ -65,7 +73,13 @@ func printUsageHistory(ctx context.Context, a *cli.App, target string, flags his
 			return err
 		}
 	}
-	return a.Show(out, func(bool) { screen.writeStack(stack, out) })
+	report, query := stackReport{StackUsage: out}, rangeQuery(since, until)
+	query.Set("service", service)
+	err = client.Get(ctx, "/v1/stacks/"+url.PathEscape(stack)+"/paths", query, &report.Paths)
+	if failed, ok := errors.AsType[*failure.Failure](err); err != nil && (!ok || failed.Status != http.StatusNotFound) {
+		return err // not found is a removed stack that had no requests
+	}
+	return a.Show(report, func(bool) { screen.writeStack(stack, report) })
 }
 
 func rangeQuery(since, until time.Time) url.Values {

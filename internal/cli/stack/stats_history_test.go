@@ -49,6 +49,7 @@ func TestStatsTraceTroubleToItsChange(t *testing.T) {
 		"shop/web --since 30d":             `a replica .*limit 512.0MiB(?s:.*)OOM kills +!(?s:.*)` + culprits,
 		"shop/web --since 13d --until 11d": `memory +[▁-█]+ +[▁-█]+  peak`,
 		"shop --since c-9":                 `db +latency and errors +- +- +too little data(?s:.*)web +errors +0.0% +14.\d% +higher`,
+		"shop/web --since 1h":              `slowest +web GET /orders/:id: 1.8\d*s on average(?s:.*)failing +web POST /checkout: 126 of 360 requests`,
 		"shop/db --since 1h -o json":       `"services": {\s+"db": \[`,
 
 		"shop/web.1 --since 1h":      "error: .* without a replica's number: db",

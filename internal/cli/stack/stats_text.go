@@ -71,7 +71,7 @@ func (s usageScreen) writeHeading(subject string, r *chart.UsageRange) bool {
 	return len(r.Totals) > 0
 }
 
-func (s usageScreen) writeStack(stack string, out chart.StackUsage) {
+func (s usageScreen) writeStack(stack string, out stackReport) {
 	names, subject := slices.Collect(maps.Keys(out.Range.Totals)), stack
 	if len(names) == 1 {
 		subject += "/" + names[0]
@@ -81,6 +81,7 @@ func (s usageScreen) writeStack(stack string, out chart.StackUsage) {
 	} else if len(names) > 1 {
 		s.writeServices(out.Range, out.Services, stack+"/")
 	}
+	s.writePaths(out.Paths)
 	if out.Comparison != nil {
 		s.writeComparison(*out.Comparison)
 	} else {
