@@ -28,7 +28,7 @@ func testVariableEditor(v *visitor) {
 	v.click("Remove STRIPE_KEY")
 	v.click("Change REGION")
 	v.typeIntoFocus(`[aria-label="Value of REGION"]`, "us-east")
-	v.addVariable("SMTP_PASSWORD", "first line\nsecond line")
+	v.addVariable("SMTP_PASSWORD", "correct horse")
 	v.checkAccessibility("variable editor")
 	v.screenshot("page-variables")
 
