@@ -18,8 +18,9 @@ func (z *Zone) containerMeanings(name string) (all []meaning) {
 		tasks, _ := z.names.Get(swarm.TaskID(name).Hostname())
 		all = slices.DeleteFunc(slices.Clone(tasks), func(m meaning) bool { return m.rank != hostname })
 	}
+	all = append(all, z.joinedMeanings(name)...)
 	last := strings.LastIndexByte(name, '-')
-	if slot := name[last+1:]; strings.Trim(slot, "0123456789") == "" {
+	if slot := name[last+1:]; isNumber(slot) {
 		for i := range last { // stacks and services may have hyphens in their names
 			if name[i] == '-' {
 				all = z.appendOf(all, name[:i], name[i+1:last]+"."+slot)
@@ -28,6 +29,30 @@ func (z *Zone) containerMeanings(name string) (all []meaning) {
 	}
 	return all
 }
+
+// joinedMeanings resolves {{.Service.Name}}.{{.Task.Slot}}.{{.Task.ID}}, such as
+// "shop_web.1.shop-web-1-k3x9q2". In Docker Swarm that equals {{.Task.Name}}. Here {{.Task.ID}} is the
+// task's default hostname, so the two differ. A task without a slot has its node's ID in that place.
+func (z *Zone) joinedMeanings(name string) (all []meaning) {
+	rest, id, _ := strings.CutLast(name, ".")
+	service, slot, ok := strings.CutLast(rest, ".")
+	if !ok {
+		return nil
+	}
+	// The slot is read from the ID, because a task that shares its slot during an update is assigned without it.
+	beforeRandom, _, _ := strings.CutLast(id, "-")
+	tasks, _ := z.names.Get(id)
+	for _, m := range tasks {
+		inService := strings.EqualFold(service, m.by.Name()) || strings.EqualFold(service, string(m.by.Stack())+"_"+m.by.Name())
+		inSlot := strings.HasSuffix(beforeRandom, "-"+slot) && isNumber(slot) || strings.EqualFold(slot, string(m.node))
+		if m.rank == hostname && inService && inSlot {
+			all = append(all, m)
+		}
+	}
+	return all
+}
+
+func isNumber(label string) bool { return strings.Trim(label, "0123456789") == "" }
 
 // A suffix selects a network, as in "web.shop_default".
 type suffix struct {

@@ -2,6 +2,7 @@ package dns
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/gitswarm/gitswarm/swarm"
@@ -36,6 +37,45 @@ func TestDockersNamesResolve(t *testing.T) {
 	} {
 		if found, known := z.find(name); fmt.Sprint(found.addresses) != want || known != (want != "[]") {
 			t.Errorf("%s: got %v, %t; want %s", name, found.addresses, known, want)
+		}
+	}
+}
+
+func TestNamesFromSwarmsTemplatesResolveToTheirTask(t *testing.T) {
+	on := func(host int) []swarm.Address {
+		return []swarm.Address{{Network: "shop/default", IP: fmt.Sprint("10.0.1.", host)}}
+	}
+	long := strings.Repeat("long", 14)
+	for title, task := range map[string]struct {
+		service, id  string
+		slot, listed int
+	}{
+		"replica":             {"web", "web.2.k3x9q2", 2, 2},
+		"slot is shared":      {"web", "web.2.k3x9q2", 2, 0},
+		"global service":      {"agent", "agent.k3x9q2", 0, 0},
+		"one-off command":     {"web", "web.run.1f2e", 0, 0},
+		"punctuation in name": {"My_api.v2", "My_api.v2.12.k3x9q2", 12, 12},
+		"truncated hostname":  {long, long + ".1.k3x9q2", 1, 1},
+	} {
+		backend := swarm.Backend{Task: swarm.TaskID("shop/" + task.id), Slot: task.listed, Node: "N1", Addresses: on(11)}
+		z := newZone(Container{Service: "blog/app", Addresses: on(9)}, []swarm.AssignedNetwork{{ID: "shop/default"}},
+			[]swarm.AssignedService{{ID: swarm.NewServiceID("shop", task.service), Named: []swarm.Backend{backend}}})
+		values := swarm.TemplateValues{Task: backend.Task, Slot: task.slot, Node: backend.Node}
+		for template, want := range map[string]string{
+			"{{.Task.Name}}": "[10.0.1.11]",
+			"shop_SERVICE.{{.Task.Slot}}.{{.Task.ID}}":              "[10.0.1.11]",
+			"shop_SERVICE.{{.Task.Slot}}.{{.Task.ID}}.shop_default": "[10.0.1.11]",
+			"SERVICE.{{.Task.Slot}}.{{.Task.ID}}":                   "[10.0.1.11]",
+			"shop_SERVICE.7.{{.Task.ID}}":                           "[]",
+			"blog_SERVICE.{{.Task.Slot}}.{{.Task.ID}}":              "[]",
+		} {
+			if task.service == long && want == "[]" {
+				continue // a truncated hostname alone identifies its task
+			}
+			name := strings.ToLower(values.Fill(strings.Replace(template, "SERVICE", task.service, 1)))
+			if found, _ := z.find(name); fmt.Sprint(found.addresses) != want {
+				t.Errorf("%s: %s: got %v, want %s", title, name, found.addresses, want)
+			}
 		}
 	}
 }

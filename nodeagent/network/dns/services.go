@@ -41,7 +41,8 @@ func sameNames(a, b swarm.AssignedService) bool {
 }
 
 func sameTaskNames(a, b swarm.Backend) bool {
-	return a.Task == b.Task && a.Slot == b.Slot && a.Hostname == b.Hostname && slices.Equal(a.Addresses, b.Addresses)
+	return a.Task == b.Task && a.Slot == b.Slot && a.Node == b.Node && a.Hostname == b.Hostname &&
+		slices.Equal(a.Addresses, b.Addresses)
 }
 
 // taskSet selects tasks of a service. The nil set selects all of them.

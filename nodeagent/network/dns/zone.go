@@ -86,7 +86,8 @@ type answer struct {
 	ttl       uint32
 	service   bool // it stands for a service, not for one task or the list of its tasks
 
-	readiness readiness // of the service; zero for the names of its tasks
+	readiness readiness    // of the service; zero for the names of its tasks
+	node      swarm.NodeID // only for the names of a single task
 }
 
 // meaning is what a service gives a name.
@@ -253,7 +254,7 @@ func (z *Zone) addTask(c Container, s swarm.AssignedService, b swarm.Backend, sl
 	if len(own) == 0 {
 		return
 	}
-	one := &answer{addresses: own, all: b.Addresses, ttl: taskTTL}
+	one := &answer{addresses: own, all: b.Addresses, ttl: taskTTL, node: b.Node}
 	add := func(name string, r rank) { z.add(name, meaning{one, r, s.ID}) }
 	host := strings.ToLower(b.Task.Hostname())
 	add(host, hostname)
