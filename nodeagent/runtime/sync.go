@@ -1,6 +1,7 @@
 package runtime
 
 import (
+	"archive/tar"
 	"context"
 	"errors"
 	"fmt"
@@ -42,7 +43,7 @@ func (r *Runtime) syncFiles(ctx context.Context, l *life, id swarm.TaskID, archi
 	if err != nil {
 		return err
 	}
-	if err := r.keepSynced(id, kept.Name()); err != nil || l.over() {
+	if err := r.keepSynced(id, kept.Name(), isComplete(io.NewSectionReader(kept, 0, size))); err != nil || l.over() {
 		return err
 	}
 	go func() {
@@ -55,10 +56,21 @@ func (r *Runtime) syncFiles(ctx context.Context, l *life, id swarm.TaskID, archi
 	return l.copyFiles(ctx, swarm.FileCopy{Upload: true, Sync: true}, io.NewSectionReader(kept, 0, size), io.Discard, warnings)
 }
 
-func (r *Runtime) keepSynced(id swarm.TaskID, archive string) error {
+// isComplete reports whether an archive has all that earlier ones had; see filecopy.CompleteRecord.
+func isComplete(archive io.Reader) bool {
+	first, err := tar.NewReader(archive).Next()
+	return err == nil && first.PAXRecords[filecopy.CompleteRecord] != ""
+}
+
+func (r *Runtime) keepSynced(id swarm.TaskID, archive string, complete bool) error {
 	r.syncedMu.Lock()
 	defer r.syncedMu.Unlock()
 	r.noneSynced = false
+	if complete {
+		if err := os.RemoveAll(r.syncedDirOf(id)); err != nil {
+			return err
+		}
+	}
 	return appendArchive(r.syncedDirOf(id), archive)
 }
 

@@ -62,6 +62,7 @@ func TestUpWatchSyncsFilesThatOutlastARestart(t *testing.T) {
     stop_grace_period: 100ms
     deploy: {update_config: {monitor: 100ms}, restart_policy: {delay: 100ms}}
     volumes: [./media:/src/media]
+    healthcheck: {test: test -e /src/first -o -e /src/media/ready, interval: 200ms, start_period: 10m, start_interval: 200ms}
     develop:
       watch:
         - {path: src, action: sync, target: /src, ignore: ['*.log'], initial_sync: true}
@@ -102,7 +103,12 @@ func TestUpWatchSyncsFilesThatOutlastARestart(t *testing.T) {
 	w.sh(0, "gitswarm scale site/web=2")
 	w.waitForOutput(w.host, "gitswarm exec site/web.2 -- cat /src/first", "initial")
 
-	w.sh(0, "kill $(cat pid); cd site; rm src/page; gitswarm up && gitswarm exec site/web.1 -- sh -c 'test ! -e /src/page'")
+	w.sh(0, "gitswarm scale site/web=0 --wait")
+	w.waitForOutput(w.host, "gitswarm ps --all site | grep -q web || echo none left", "none left")
+	w.sh(0, "gitswarm scale site/web=1")
+	await("echo $(cat /src/first /src/page /conf/word)", "initial saved repaired")
+
+	w.sh(0, "kill $(cat pid); cd site; rm src/page; touch media/ready; gitswarm up && gitswarm exec site/web.1 -- sh -c 'test ! -e /src/page'")
 }
 
 func TestUpProvidesAnUncommittedDotEnvAsItIsWritten(t *testing.T) {

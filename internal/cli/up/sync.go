@@ -66,7 +66,7 @@ func (h *host) deliver(ctx context.Context, service swarm.ServiceID, d *delivery
 			return false, nil
 		}
 		last := tasks[len(tasks)-1].ID
-		if err = h.syncFiles(ctx, last, d.files); err == nil && d.restart {
+		if err = h.syncFiles(ctx, last, d.files, false); err == nil && d.restart {
 			err = h.restart(ctx, service.Stack(), service.Name())
 		}
 		if err != nil {
@@ -77,7 +77,7 @@ func (h *host) deliver(ctx context.Context, service swarm.ServiceID, d *delivery
 		return done, nil
 	}
 	for _, task := range running {
-		if err := h.syncFiles(ctx, task.ID, d.files); err != nil {
+		if err := h.syncFiles(ctx, task.ID, d.files, false); err != nil {
 			return false, err
 		}
 	}
@@ -123,7 +123,8 @@ func (h *host) attach(ctx context.Context, path string, request any, input io.Re
 	return err
 }
 
-func (h *host) syncFiles(ctx context.Context, task string, files syncedFiles) (err error) {
+// syncFiles copies files into a container. They are complete if they include all that was synced before.
+func (h *host) syncFiles(ctx context.Context, task string, files syncedFiles, complete bool) (err error) {
 	if len(files) == 0 {
 		return nil
 	}
@@ -131,7 +132,7 @@ func (h *host) syncFiles(ctx context.Context, task string, files syncedFiles) (e
 	var packer sync.WaitGroup
 	var packErr error
 	packer.Go(func() {
-		packErr = packFiles(w, files)
+		packErr = packFiles(w, files, complete)
 		w.CloseWithError(packErr)
 	})
 	err = h.attach(ctx, "/v1/copy", control.CopyRequest{Target: task, Path: "/", Upload: true, Sync: true}, archive, h.app.Stderr)
@@ -144,8 +145,8 @@ func (h *host) syncFiles(ctx context.Context, task string, files syncedFiles) (e
 
 // packFiles writes the archive of a sync; see control.CopyRequest. Removals come first, and a directory's
 // after those of its contents, because the node removes only empty directories.
-func packFiles(w io.Writer, files syncedFiles) error {
-	archive := tar.NewWriter(w)
+func packFiles(w io.Writer, files syncedFiles, complete bool) error {
+	archive := &syncArchive{tar.NewWriter(w), complete}
 	targets, present := slices.Sorted(maps.Keys(files)), map[string]fs.FileInfo{}
 	for _, target := range slices.Backward(targets) {
 		file, stat := files[target], os.Lstat
@@ -172,12 +173,25 @@ func packFiles(w io.Writer, files syncedFiles) error {
 	return archive.Close()
 }
 
+// A syncArchive puts filecopy.CompleteRecord on its first entry if complete is set.
+type syncArchive struct {
+	*tar.Writer
+	complete bool
+}
+
+func (a *syncArchive) WriteHeader(header *tar.Header) error {
+	if a.complete {
+		header.PAXRecords[filecopy.CompleteRecord], a.complete = "true", false
+	}
+	return a.Writer.WriteHeader(header)
+}
+
 func (f syncedFile) named(target string, header *tar.Header) *tar.Header {
 	header.Name, header.PAXRecords = "."+target, map[string]string{filecopy.TopRecord: f.top}
 	return header
 }
 
-func (f syncedFile) pack(archive *tar.Writer, target string, info fs.FileInfo) error {
+func (f syncedFile) pack(archive *syncArchive, target string, info fs.FileInfo) error {
 	link, _ := os.Readlink(f.source) // used only if info is that of a link
 	header, err := tar.FileInfoHeader(info, link)
 	if err != nil {

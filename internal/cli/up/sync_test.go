@@ -47,7 +47,7 @@ func TestSyncChangesOnlyWhatTheSourceChanged(t *testing.T) {
 			container.OpenRoot = func(name string) (*os.Root, error) { return os.OpenRoot(filepath.Join("root", name) + "/.") }
 			container.MountID = func(*os.Root, string) (uint64, error) { return 0, nil }
 			var archive bytes.Buffer
-			if err := packFiles(&archive, changes); err != nil {
+			if err := packFiles(&archive, changes, false); err != nil {
 				t.Fatal(err)
 			}
 			if err := container.Sync(&archive, io.Discard, filecopy.User{}, false); err != nil {

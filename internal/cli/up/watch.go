@@ -37,9 +37,6 @@ func (d *deployer) watchTree(ctx context.Context, s *snapshot) error {
 			if err == nil {
 				err = d.await(rollout, s, result)
 			}
-			if err == nil {
-				rules.catchUp(rollout)
-			}
 			if rollout.Err() == nil {
 				d.report(err)
 			}

@@ -32,7 +32,7 @@ type ruleWatcher struct {
 	rules    []*rule
 	pending  map[string]*delivery   // by service
 	recent   map[string]syncedFiles // delivery.files of all changes so far, by service
-	complete map[string]string      // the spec of each service whose containers have had their initial sync
+	attempts map[string]int         // of catchUp, by task; maxDeliveryFailures once it is done with the task
 }
 
 // A rule is a develop.watch entry, with the files that it last saw.
@@ -50,7 +50,7 @@ func (w *ruleWatcher) follow(s *snapshot) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.pending == nil {
-		w.pending, w.recent, w.complete = map[string]*delivery{}, map[string]syncedFiles{}, map[string]string{}
+		w.pending, w.recent, w.attempts = map[string]*delivery{}, map[string]syncedFiles{}, map[string]int{}
 	}
 	var rules []*rule
 	for _, from := range s.outline.Rules {
@@ -174,7 +174,8 @@ func (r *rule) targets(files syncedFiles, changed map[string]fs.FileInfo) synced
 	return files
 }
 
-// poll acts on the changes since its last call, and reports whether one of them needs a rebuild.
+// poll acts on the changed files and the new containers since its last call, and reports whether a
+// change needs a rebuild.
 func (w *ruleWatcher) poll(ctx context.Context) (rebuild bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -191,6 +192,7 @@ func (w *ruleWatcher) poll(ctx context.Context) (rebuild bool) {
 			break
 		}
 	}
+	w.catchUp(ctx)
 	w.flush(ctx)
 	return rebuild
 }
@@ -212,35 +214,6 @@ func (w *ruleWatcher) queue(r *rule, names map[string]fs.FileInfo) {
 	if r.Exec != nil && !slices.Contains(d.commands, r.Exec) {
 		d.commands = append(d.commands, r.Exec)
 	}
-}
-
-// catchUp brings new containers up to date after a deployment: with the files of initial_sync, and with
-// those that were synced into their predecessors, which the image may lack.
-func (w *ruleWatcher) catchUp(ctx context.Context) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if len(w.rules) == 0 {
-		return
-	}
-	tasks, err := w.replicas(ctx, string(w.stack))
-	if err != nil {
-		return
-	}
-	for _, task := range tasks {
-		service := swarm.ServiceID(task.Service).Name()
-		if !isRunning(task) || w.complete[service] == task.Spec {
-			continue
-		}
-		w.complete[service] = task.Spec
-		d := w.deliveryTo(service)
-		maps.Copy(d.files, w.recent[service])
-		for _, r := range w.rules {
-			if r.Service == service && r.InitialSync {
-				r.targets(d.files, r.files)
-			}
-		}
-	}
-	w.flush(ctx)
 }
 
 func (w *ruleWatcher) flush(ctx context.Context) {

@@ -16,6 +16,10 @@ import (
 // TopRecord is the PAX record that names the directory which an entry is synced to. The default is "/".
 const TopRecord = "GITSWARM.top"
 
+// CompleteRecord is the PAX record of an archive's first entry that says that the archive has all that was
+// synced so far, so that earlier archives need not be kept.
+const CompleteRecord = "GITSWARM.complete"
+
 var errMounted = errors.New("it belongs to another mount")
 
 // A User is who a container runs as.
