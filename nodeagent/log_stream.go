@@ -68,17 +68,31 @@ func (a *Agent) logSources(query swarm.LogQuery) (sources []wire.Lines) {
 	for _, task := range query.Tasks {
 		query := query
 		if last, ok := query.After[task]; ok {
-			query.Since, query.Tail = last, -1 // the manager recognizes that line, and skips it
+			query.Since, query.Tail = last, -1 // the manager skips the lines that it has
 		}
 		sources = append(sources, func(ctx context.Context, emit func(swarm.LogLine) error) error {
-			filter, err := logstore.Grep(query.Grep, copyText(emit))
-			if err != nil {
-				return err
-			}
-			return a.config.Runtime.Logs(ctx, task, query, filter)
+			return a.readLog(ctx, task, query, copyText(emit))
 		})
 	}
 	return sources
+}
+
+// readLog reads the log of a task's container. If there is none, it reads the archive: the container may
+// have been removed while the manager could not reach the node.
+func (a *Agent) readLog(ctx context.Context, task swarm.TaskID, query swarm.LogQuery, emit func(swarm.LogLine) error) error {
+	filter, err := logstore.Grep(query.Grep, emit)
+	if err != nil {
+		return err
+	}
+	found := false
+	err = a.config.Runtime.Logs(ctx, task, query, func(line swarm.LogLine) error {
+		found = true
+		return filter(line)
+	})
+	if err != nil || found || a.config.Logs == nil || ctx.Err() != nil {
+		return err
+	}
+	return a.config.Logs.SearchLogs(ctx, swarm.LogQuery{Tasks: []swarm.TaskID{task}, Since: query.Since, Tail: query.Tail, Grep: query.Grep}, emit)
 }
 
 // copyText passes on lines whose text is valid only during the call.
