@@ -221,6 +221,9 @@ func (c *Client) StreamFrom(ctx context.Context, method, path string, query url.
 
 	lines := bufio.NewScanner(answer.Body)
 	lines.Buffer(make([]byte, 64<<10), maxLine)
+	lines.Split(func(data []byte, atEOF bool) (int, []byte, error) {
+		return bufio.ScanLines(data, atEOF && lines.Err() == nil) // a broken stream may end within a line
+	})
 	for lines.Scan() {
 		var broken control.Broken
 		if bytes.HasPrefix(lines.Bytes(), []byte(`{"error":`)) && json.Unmarshal(lines.Bytes(), &broken) == nil && broken.Error != nil {

@@ -60,10 +60,23 @@ type LogLine struct {
 	Task    string          `json:"task"`
 	At      time.Time       `json:"at"`
 	Stderr  bool            `json:"stderr,omitempty"`
-	Text    string          `json:"text"`
+	Text    string          `json:"text" doc:"without the newline; U+FFFD replaces what is not UTF-8"`
+	Raw     []byte          `json:"raw,omitempty" doc:"the bytes of the line, if they are not UTF-8"`
+	Partial bool            `json:"partial,omitempty" doc:"the line is very long, and continues in the next one of the same task and stream"`
 	Node    string          `json:"node,omitempty" doc:"for access log entries, the node that served the request"`
 	Request *swarm.Exchange `json:"request,omitempty"`
 	Notice  string          `json:"notice,omitempty" doc:"set if this is no log line but says why lines of the node are missing: expired, evicted, rotated, damaged, unreachable or outdated"`
+}
+
+// LogUnreachable is the LogLine.Notice about a node that cannot be read.
+const LogUnreachable = "unreachable"
+
+// Bytes returns the line as it was written, without the newline.
+func (l LogLine) Bytes() []byte {
+	if l.Raw != nil {
+		return l.Raw
+	}
+	return []byte(l.Text)
 }
 
 // Usage is the resource usage of a running task.

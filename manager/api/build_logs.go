@@ -2,6 +2,7 @@ package api
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -50,7 +51,9 @@ func (s *Server) buildLogs(ctx context.Context, query logQuery) (func(context.Co
 			group.Go(func() error {
 				return eachLine(
 					func(w io.Writer) error { return s.rollouts().BuildLog(ctx, build.ID, query.Follow, w) },
-					func(text []byte) error { return send(swarm.LogLine{Task: swarm.TaskID(service), Text: text}) })
+					func(text []byte, part bool) error {
+						return send(swarm.LogLine{Task: swarm.TaskID(service), Text: text, Part: part})
+					})
 			})
 		}
 		return s.withHostnames(group.Wait())
@@ -115,20 +118,23 @@ func (s *Server) buildsAt(snap lookup, record swarm.StackRecord, revision string
 	return builds
 }
 
-// eachLine calls consume for each line that produce writes.
-func eachLine(produce func(io.Writer) error, consume func([]byte) error) error {
+// eachLine calls consume for each line that produce writes, or for each part of a long one.
+func eachLine(produce func(io.Writer) error, consume func(text []byte, part bool) error) error {
 	r, w := io.Pipe()
 	defer r.Close()
 	go func() { w.CloseWithError(produce(w)) }()
 	for lines := bufio.NewReaderSize(r, maxBuildLogLine); ; {
-		line, _, err := lines.ReadLine()
-		if errors.Is(err, io.EOF) {
+		line, err := lines.ReadSlice('\n')
+		part := errors.Is(err, bufio.ErrBufferFull)
+		if len(line) > 0 {
+			if err := consume(bytes.TrimSuffix(line, []byte("\n")), part); err != nil {
+				return err
+			}
+		}
+		switch {
+		case errors.Is(err, io.EOF):
 			return nil
-		}
-		if err == nil {
-			err = consume(line)
-		}
-		if err != nil {
+		case err != nil && !part:
 			return err
 		}
 	}

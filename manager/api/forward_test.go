@@ -77,6 +77,23 @@ func TestTheLeaderLearnsWhoAskedAtAnotherManager(t *testing.T) {
 	})
 }
 
+func TestFollowedLogIsCutWhenItsLeaderIsReplaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newManagerGroup(t)
+		c.lead("m3")
+		answer, err := c.client.Get(c.managers["m1"].url() + "/v1/logs?target=shop&follow=true")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer answer.Body.Close()
+		c.lead("m2")
+		defer time.AfterFunc(time.Minute, func() { t.Error("the stream stays with the former leader"); answer.Body.Close() }).Stop()
+		if bufio.NewScanner(answer.Body).Scan() {
+			t.Error("the stream has a line")
+		}
+	})
+}
+
 func TestStreamsAndUpgradesPassThroughAFollower(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newManagerGroup(t)

@@ -32,7 +32,7 @@ func (q logQuery) filter() (func(emitter, LogLine) error, error) {
 		return nil, Invalid("the time range ends before it starts", "swap since and until")
 	}
 	return func(emit emitter, line LogLine) error {
-		if !q.Until.IsZero() && line.At.After(q.Until) || !pattern.MatchString(line.Text) {
+		if !q.Until.IsZero() && line.At.After(q.Until) || q.Grep != "" && !pattern.Match(line.Bytes()) {
 			return nil
 		}
 		return emit(line)
@@ -52,7 +52,6 @@ func (s lookup) loggedTasks(target, revision string) ([]swarm.Task, error) {
 // the cluster state is valid as long as a node has logs of it. To follow, one target must still exist.
 func (s *Server) logSearch(ctx context.Context, query logQuery) (search logsearch.Search, err error) {
 	search.Query = swarm.LogQuery{Since: query.Since, Until: query.Until, Tail: query.Tail, Grep: query.Grep}
-	search.Strict = !query.Follow
 	if query.Revision != "" {
 		search.Query.Revision = status.RevisionPrefix(query.Revision)
 	}

@@ -3,18 +3,13 @@ package api
 import (
 	"cmp"
 	"context"
-	"errors"
-	"maps"
-	"net/http"
-	"slices"
 	"strings"
 	"sync"
 	"time"
+	"unicode/utf8"
 
-	"golang.org/x/sync/errgroup"
-
-	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/api/logline"
+	"github.com/gitswarm/gitswarm/manager/internal/logsearch"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -26,7 +21,7 @@ type logQuery struct {
 	Since    time.Time `query:"since" doc:"RFC 3339"`
 	Until    time.Time `query:"until" doc:"RFC 3339, inclusive; not with follow"`
 	Grep     string    `query:"grep" maxLength:"1024" doc:"only lines that match this RE2 regular expression"`
-	Tail     int       `query:"tail" minimum:"-1" default:"-1" doc:"number of most recent lines per task; -1 means all. Removed tasks only fill up their replica's lines to this number"`
+	Tail     int       `query:"tail" minimum:"-1" default:"-1" doc:"number of most recent lines per replica, over all its tasks; -1 means all"`
 	Access   bool      `query:"access" doc:"return the HTTP access log instead of task output"`
 	Build    bool      `query:"build" doc:"return build output instead of task output; its lines have no timestamps"`
 }
@@ -48,98 +43,49 @@ func (s *Server) logs(ctx context.Context, in *logQuery) (func(context.Context, 
 		return nil, err
 	}
 	return func(ctx context.Context, emit emitter) error {
-		lines := logline.NewJoiner(func(line swarm.LogLine) error { return filter(emit, formatLine(line)) })
-		if query.Follow && query.Tail == 0 {
-			return errors.Join(s.followLogs(ctx, query, nil, lines.Take), lines.End())
-		}
-		last := make(map[swarm.TaskID]time.Time)
-		result, err := search.Run(ctx, s.Streams, func(line swarm.LogLine) error {
-			last[line.Task] = line.At
-			return lines.Take(line)
+		tail := logsearch.NewTail(query.Tail, func(line swarm.LogLine) error { return emit(formatLine(line)) })
+		lines := logline.NewJoiner(func(line swarm.LogLine) error {
+			return filter(func(any) error { return tail.Take(line) }, formatLine(line))
 		})
-		for _, notice := range result.Notices {
-			text := status.HostNames(search.Nodes).Replace(notice.Text)
-			err = cmp.Or(err, emit(LogLine{Notice: notice.Code, Node: string(notice.Node), Stderr: true, Text: text}))
+		caughtUp := tail.Flush
+		if !query.Follow {
+			caughtUp = func() error { return cmp.Or(lines.End(), tail.Flush()) }
 		}
-		switch {
-		case err != nil:
-		case query.Follow:
-			err = s.followLogs(ctx, query, last, lines.Take)
-		case result.Failed != nil:
-			err = withDownNodeRemedy(s.withHostnames(result.Failed), search.Tasks, search.Nodes)
+		err := s.streamLogs(ctx, query, search, emit, logsearch.Output{Line: lines.Take, CaughtUp: caughtUp})
+		if err == nil && query.Follow {
+			err = lines.End()
 		}
-		return errors.Join(err, lines.End())
+		return err
 	}, nil
 }
 
-// withDownNodeRemedy replaces the default advice to read the daemon log if a node of the tasks is down,
-// because that log says nothing about it.
-func withDownNodeRemedy(err error, tasks []swarm.Task, nodes []swarm.Node) error {
-	for _, node := range nodes {
-		if node.State == swarm.NodeDown && slices.ContainsFunc(tasks, func(t swarm.Task) bool { return t.Node == node.ID }) {
-			name := cmp.Or(node.Description.Hostname, string(node.ID))
-			return failure.New(http.StatusInternalServerError, err.Error(), name+" is down; its logs are unavailable until it returns")
-		}
+// streamLogs runs a search, and follows it if the query says so. Lines go to out, and notices to emit.
+func (s *Server) streamLogs(ctx context.Context, query logQuery, search logsearch.Search, emit emitter, out logsearch.Output) error {
+	out.Notice = func(notice logsearch.Notice) error {
+		text := status.HostNames(s.View().Nodes()).Replace(notice.Text)
+		return emit(LogLine{Notice: notice.Code, Node: string(notice.Node), Task: string(notice.Task), Stderr: true, Text: text})
 	}
-	return err
-}
-
-// followLogs follows the tasks that are there and, as they come, their successors. last has the time
-// of the last line that was already sent of a task. One goroutine follows each batch of tasks that came
-// together.
-func (s *Server) followLogs(ctx context.Context, query logQuery, last map[swarm.TaskID]time.Time, emit func(swarm.LogLine) error) error {
-	group, ctx := errgroup.WithContext(ctx)
-	send := serial(skipSent(last, emit))
+	if !query.Follow {
+		notices, err := search.Run(ctx, s.Streams, out.Line)
+		if err == nil {
+			err = out.CaughtUp()
+		}
+		for _, notice := range notices {
+			err = cmp.Or(err, out.Notice(notice))
+		}
+		return err
+	}
 	changes := s.Changes()
 	defer changes.Close()
-
-	followed := map[swarm.TaskID]bool{}
-	tail := query.Tail
-	if tail > 0 && query.Grep != "" { // while it follows, a node counts lines that do not match too
-		tail = -1
-	}
-	for {
-		changed := changes.Next()
-		tasks, exist := s.followedTasks(ctx, query)
-		if !exist {
-			break // what was asked for is gone; those that are followed end by themselves
+	return search.Follow(ctx, s.Streams, func() logsearch.State {
+		state := logsearch.State{Changed: changes.Next()}
+		if !query.Access {
+			tasks, exist := s.followedTasks(ctx, query)
+			state.Tasks, state.Gone = tasks, !exist
 		}
-		batch := swarm.LogQuery{Follow: true, Since: query.Since, Tail: tail, Grep: query.Grep, After: map[swarm.TaskID]time.Time{}}
-		for _, task := range tasks {
-			if followed[task.ID] {
-				continue
-			}
-			followed[task.ID], batch.Tasks = true, append(batch.Tasks, task.ID)
-			if sent, ok := last[task.ID]; ok {
-				batch.After[task.ID] = sent
-			}
-		}
-		if len(batch.Tasks) > 0 {
-			group.Go(func() error { return s.Streams.Logs(ctx, batch, send) })
-		}
-		tail = -1
-		if waitForChange(ctx, changed, 0) != nil {
-			break
-		}
-	}
-	return s.withHostnames(group.Wait())
-}
-
-// skipSent passes on the lines of each task that come after its last sent one. Nodes start with that line,
-// and older nodes, which ignore LogQuery.After, before it. From there on, an earlier time only means that the
-// node's clock was set back.
-func skipSent(last map[swarm.TaskID]time.Time, emit func(swarm.LogLine) error) func(swarm.LogLine) error {
-	pending, reached := maps.Clone(last), make(map[swarm.TaskID]bool)
-	return func(line swarm.LogLine) error {
-		if sent, ok := pending[line.Task]; ok {
-			if line.At.Equal(sent) || line.At.Before(sent) && !reached[line.Task] {
-				reached[line.Task] = line.At.Equal(sent)
-				return nil
-			}
-			delete(pending, line.Task)
-		}
-		return emit(line)
-	}
+		state.Nodes = s.View().Nodes() // after the tasks, so that a task's node is missing only if it was removed
+		return state
+	}, out)
 }
 
 // followedTasks lists the tasks of a query's targets, and reports whether any of those still exists.
@@ -154,7 +100,11 @@ func (s *Server) followedTasks(ctx context.Context, query logQuery) (all []swarm
 
 // formatLine converts a line to what clients read.
 func formatLine(line swarm.LogLine) LogLine {
-	return LogLine{Task: string(line.Task), At: line.At, Stderr: line.Stderr, Text: strings.ToValidUTF8(string(line.Text), "\uFFFD")}
+	out := LogLine{Task: string(line.Task), At: line.At, Stderr: line.Stderr, Text: string(line.Text), Partial: line.Part}
+	if !utf8.Valid(line.Text) { // JSON cannot carry it as text
+		out.Text, out.Raw = strings.ToValidUTF8(out.Text, "\uFFFD"), line.Text
+	}
+	return out
 }
 
 // serial lets several goroutines use one emit.

@@ -1,49 +1,33 @@
 package api
 
 import (
-	"errors"
-	"net/http"
-	"slices"
+	"bytes"
+	"encoding/json"
+	"io"
+	"strings"
 	"testing"
-	"time"
+	"unicode/utf8"
 
-	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-func TestLogErrorsNameTheNodeThatIsDown(t *testing.T) {
-	nodes := []swarm.Node{
-		{ID: "n1", State: swarm.NodeReady},
-		{ID: "n2", State: swarm.NodeDown, Description: swarm.NodeDescription{Hostname: "w2"}},
-	}
-	for node, want := range map[swarm.NodeID]string{
-		"n1": "read logs (check the daemon log: journalctl -u gitswarm)",
-		"n2": "read logs (w2 is down; its logs are unavailable until it returns)",
-	} {
-		err := withDownNodeRemedy(errors.New("read logs"), []swarm.Task{{Node: node}}, nodes)
-		if got := failure.Of(err, http.StatusInternalServerError).Error(); got != want {
-			t.Errorf("task on %s: got %q, want %q", node, got, want)
+func TestOutputKeepsItsBytesInJSON(t *testing.T) {
+	written := "M\xfcller\r\n\n\x00\xff\nx" + strings.Repeat("ü", maxBuildLogLine) + "\n"
+	var got bytes.Buffer
+	produce := func(w io.Writer) error { _, err := io.WriteString(w, written); return err }
+	err := eachLine(produce, func(text []byte, part bool) error {
+		var line LogLine
+		data, _ := json.Marshal(formatLine(swarm.LogLine{Text: text, Part: part}))
+		err := json.Unmarshal(data, &line)
+		if valid := utf8.Valid(text); valid != (line.Raw == nil) || valid != (line.Text == string(text)) {
+			t.Errorf("%.20q has the text %.20q and the raw bytes %.20q", text, line.Text, line.Raw)
 		}
-	}
-}
-
-func TestFollowSkipsOnlyTheLinesThatWereSent(t *testing.T) {
-	for name, c := range map[string]struct{ times, want []int64 }{
-		"an older node repeats its tail": {[]int64{8, 9, 10, 10, 11}, []int64{11}},
-		"the last line was rotated away": {[]int64{11, 12}, []int64{11, 12}},
-		"the clock is set back":          {[]int64{10, 3, 10, 11}, []int64{3, 10, 11}},
-		"the clock is set back later":    {[]int64{11, 3}, []int64{11, 3}},
-	} {
-		var got []int64
-		take := skipSent(map[swarm.TaskID]time.Time{"web": time.Unix(10, 0)}, func(line swarm.LogLine) error {
-			got = append(got, line.At.Unix())
-			return nil
-		})
-		for _, at := range c.times {
-			_ = take(swarm.LogLine{Task: "web", At: time.Unix(at, 0)})
+		if got.Write(line.Bytes()); !line.Partial {
+			got.WriteByte('\n')
 		}
-		if !slices.Equal(got, c.want) {
-			t.Errorf("%s: got %v, want %v", name, got, c.want)
-		}
+		return err
+	})
+	if err != nil || got.String() != written {
+		t.Errorf("got %d bytes %.40q, %v; want %d bytes %.40q", got.Len(), got.String(), err, len(written), written)
 	}
 }

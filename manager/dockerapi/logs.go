@@ -15,6 +15,9 @@ import (
 
 	"github.com/moby/moby/api/types"
 
+	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/logcursor"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/manager/api"
 	"github.com/gitswarm/gitswarm/manager/dockerapi/translate"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -51,6 +54,8 @@ func (s *Server) taskLogs(r *request) (any, error) {
 type logOptions struct {
 	stdout, stderr, follow, timestamps, details bool
 	query                                       url.Values // passed to the control API
+	since                                       time.Time
+	tail                                        int // -1 means all
 }
 
 func (r *request) logOptions(target string) (o logOptions, err error) {
@@ -62,18 +67,19 @@ func (r *request) logOptions(target string) (o logOptions, err error) {
 	if !o.stdout && !o.stderr {
 		return o, httpErrorf(http.StatusBadRequest, "must specify at least one of 'stdout' or 'stderr'")
 	}
-	o.query = url.Values{"target": {target}, "follow": {strconv.FormatBool(o.follow)}}
+	o.tail, o.query = -1, url.Values{"target": {target}, "follow": {strconv.FormatBool(o.follow)}}
 	params := r.URL.Query()
 	if tail := params.Get("tail"); tail != "" && tail != "all" {
 		lines, err := strconv.ParseUint(tail, 10, 31)
 		if err != nil {
 			return o, httpErrorf(http.StatusBadRequest, `tail value must be a positive integer or "all"`)
 		}
-		o.query.Set("tail", strconv.FormatUint(lines, 10))
+		o.tail = int(lines)
+		o.query.Set("tail", strconv.Itoa(o.tail))
 	}
-	since, err := parseTimestamp("since", params.Get("since"))
-	if !since.IsZero() {
-		o.query.Set("since", since.Format(time.RFC3339Nano))
+	o.since, err = parseTimestamp("since", params.Get("since"))
+	if !o.since.IsZero() {
+		o.query.Set("since", o.since.Format(time.RFC3339Nano))
 	}
 	return o, err
 }
@@ -99,42 +105,94 @@ func (s *Server) logs(r *request, target string, tty bool) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	started := time.Now()
 	lines, err := r.callControlAPI(r.Context(), http.MethodGet, "/v1/logs", options.query, nil)
 	if err != nil {
 		return nil, err
 	}
-	defer lines.Close()
 
 	media := types.MediaTypeRawStream
 	if !tty && r.version >= 42 {
 		media = types.MediaTypeMultiplexedStream
 	}
 	r.w.Header().Set("Content-Type", media)
-	out := newStream(r.w)
-	details := detailsCache{manager: r.manager, stack: swarm.ServiceID(target).Stack()}
+	out := logWriter{
+		logOptions: options, stream: newStream(r.w), tty: tty, cursor: logcursor.NewStream(options.since, options.tail, started),
+		cache: detailsCache{manager: r.manager, stack: swarm.ServiceID(target).Stack()}, midLine: map[taskStream]bool{},
+	}
+	for out.copy(lines) && options.follow {
+		options.query.Del("tail")
+		options.query.Set("since", out.cursor.Resume().UTC().Format(time.RFC3339Nano))
+		if lines, err = r.resumeLogs(options.query); err != nil {
+			break
+		}
+	}
+	return responseWritten{}, nil
+}
+
+const (
+	resumeInterval = time.Second
+	resumeAttempts = 30 // enough for an election
+)
+
+// resumeLogs requests logs again after the connection to the leader broke.
+func (r *request) resumeLogs(query url.Values) (lines io.ReadCloser, err error) {
+	for range resumeAttempts {
+		if err := sleep.For(r.Context(), resumeInterval); err != nil {
+			return nil, err
+		}
+		if lines, err = r.callControlAPI(r.Context(), http.MethodGet, "/v1/logs", query, nil); err == nil {
+			break
+		}
+	}
+	return lines, err
+}
+
+// logWriter converts the control API's log lines to Docker's format.
+type logWriter struct {
+	logOptions
+	stream
+	tty     bool
+	cursor  *logcursor.Stream
+	cache   detailsCache
+	midLine map[taskStream]bool // the last frame did not end its line
+}
+
+type taskStream struct {
+	task   string
+	stderr bool
+}
+
+// copy converts one response and closes it. It reports whether the response broke off.
+func (w *logWriter) copy(lines io.ReadCloser) (broken bool) {
+	defer lines.Close()
 	for reader := json.NewDecoder(lines); ; {
 		var line struct {
 			api.LogLine
 			Error *api.Failure `json:"error"`
 		}
 		if err := reader.Decode(&line); err != nil {
-			return responseWritten{}, nil // end of the logs, or the client disconnected
+			return !errors.Is(err, io.EOF)
 		}
-		stream, text := frameStdout, options.text(line.LogLine, &details)
+		stream, text := frameStdout, ""
 		switch {
 		case line.Error != nil:
 			stream, text = frameSystem, fmt.Sprintf("Error grabbing logs: %v\n", line.Error)
-		case line.Notice != "":
+		case !w.cursor.IsNew(line.LogLine):
 			continue
-		case options.details && details.details(swarm.TaskID(line.Task)) == "": // the docker CLI fails on a task that it cannot inspect
+		case line.Notice != "" && (line.Notice != control.LogUnreachable || line.Task == ""):
 			continue
-		case line.Stderr && !options.stderr, !line.Stderr && !options.stdout:
+		case w.details && w.cache.details(swarm.TaskID(line.Task)) == "": // the docker CLI fails on a task that it cannot inspect
 			continue
-		case line.Stderr:
-			stream = frameStderr
+		case line.Stderr && !w.stderr, !line.Stderr && !w.stdout:
+			continue
+		default:
+			if text = w.text(line.LogLine); line.Stderr {
+				stream = frameStderr
+			}
 		}
-		if out.send(frame(stream, text, tty)) != nil {
-			return responseWritten{}, nil
+		if w.send(frame(stream, text, w.tty)) != nil {
+			return false
 		}
 	}
 }
@@ -157,12 +215,19 @@ func frame(stream byte, text string, tty bool) []byte {
 // fixedNano is RFC 3339 with nanoseconds padded to nine digits.
 const fixedNano = "2006-01-02T15:04:05.000000000Z07:00"
 
-func (o logOptions) text(line api.LogLine, details *detailsCache) string {
-	text := line.Text + "\n"
-	if o.details {
-		text = details.details(swarm.TaskID(line.Task)) + " " + text
+func (w *logWriter) text(line api.LogLine) string {
+	text, from := string(line.Bytes()), taskStream{line.Task, line.Stderr}
+	if line.Notice != "" { // Docker has no notices, so it appears as a line of a task on the missing node
+		text, line.At = "gitswarm: "+text, time.Now()
 	}
-	if o.timestamps {
+	continued := w.midLine[from]
+	if w.midLine[from] = line.Partial; !line.Partial {
+		text += "\n"
+	}
+	if w.details { // in every frame, because the docker CLI parses each one
+		text = w.cache.details(swarm.TaskID(line.Task)) + " " + text
+	}
+	if w.timestamps && (!continued || w.details) {
 		text = line.At.UTC().Format(fixedNano) + " " + text
 	}
 	return text

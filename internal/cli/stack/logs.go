@@ -1,6 +1,7 @@
 package stack
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/cli/internal/logtext"
+	"github.com/gitswarm/gitswarm/internal/logcursor"
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
 )
 
@@ -30,8 +32,8 @@ func logsCommand(a *cli.App) *cobra.Command {
 		Short: "Show container logs, HTTP access logs or build logs",
 		Long: "Show the container logs of all replicas in time order, including those of containers, services and\n" +
 			"stacks that were removed. You can name several targets. If lines are gone or on a node that is down,\n" +
-			"the command warns on stderr. With -f, it also follows replicas that start later, and reconnects if\n" +
-			"the daemon restarts.\n\n" +
+			"the command warns on stderr. With -f, it also follows replicas that start later, and continues when\n" +
+			"a node returns, the daemon restarts or the leader changes.\n\n" +
 			"--since and --until take a duration (10m, 1d) or a time (today, yesterday, 15:04, \"2026-01-31 15:04\").\n" +
 			"--grep searches on the nodes; start it with (?i) to ignore case.\n\n" +
 			"With --access, the command shows the reverse proxy's HTTP access logs from all nodes instead, for a\n" +
@@ -77,9 +79,9 @@ func logsCommand(a *cli.App) *cobra.Command {
 	return a.ListFlags(cmd)
 }
 
-// printLogs prints lines until there are no more. While it follows, it comes back
-// after the daemon does, with the lines after the last one that it printed.
-func printLogs(ctx context.Context, a *cli.App, targets []string, flags logFlags, since, until time.Time) error {
+// printLogs prints lines until there are no more. While it follows, it resumes after a restart of the
+// daemon or a change of the leader.
+func printLogs(ctx context.Context, a *cli.App, targets []string, flags logFlags, since, until time.Time) (err error) {
 	client, err := a.Client()
 	if err != nil {
 		return err
@@ -88,21 +90,23 @@ func printLogs(ctx context.Context, a *cli.App, targets []string, flags logFlags
 	stack, _, _ := strings.Cut(target, "/")
 	printer := &logtext.Printer{
 		Out: a.Stdout, Err: a.Stderr, Colour: a.Paint.Code, JSON: a.Output == "json", Times: flags.timestamps, NoPrefix: flags.noPrefix,
+		Cursor: logcursor.NewStream(since, flags.tail, time.Now()),
 		Stacks: target == "" || slices.ContainsFunc(targets, func(each string) bool { return !strings.HasPrefix(each+"/", stack+"/") }),
 	}
+	defer func() { err = cmp.Or(err, printer.Flush()) }()
 	for heard := false; ; heard = true {
 		err := client.Stream(ctx, "/v1/logs", logQuery(target, flags, since, until), printer.Print)
 		if cannotSearch(err) {
 			err = searchLocally(ctx, client, targets, flags, since, until, printer.Print)
 		}
-		lost := err == nil || errors.Is(err, cli.ErrStreamEnded) || errors.Is(err, cli.ErrUnreachable) && heard
+		lost := err == nil || errors.Is(err, cli.ErrStreamEnded) || heard && (errors.Is(err, cli.ErrUnreachable) || cli.IsTransient(err))
 		switch {
 		case ctx.Err() != nil:
 			return nil
 		case !flags.follow || flags.build || !lost:
 			return err
 		}
-		since, flags.tail = printer.Last(since), -1
+		since, flags.tail = printer.Cursor.Resume(), -1
 		if err := sleep.For(ctx, cli.ReconnectInterval); err != nil {
 			return nil
 		}

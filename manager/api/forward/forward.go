@@ -235,7 +235,9 @@ func (s Forwarder) send(w http.ResponseWriter, r *http.Request, address string) 
 			out.Out.Header.Set(access.CallerHeader, access.CallerOf(r.Context()).Header())
 		},
 		ModifyResponse: func(resp *http.Response) error {
-			stopWatch()
+			if !resumes(r) {
+				stopWatch()
+			}
 			if resp.Header.Get(notLeaderHeader) != "" {
 				return errNotLeader
 			}
@@ -261,6 +263,13 @@ func (s Forwarder) send(w http.ResponseWriter, r *http.Request, address string) 
 	failure.Refuse(w, failure.New(http.StatusBadGateway, fmt.Sprintf("no response from the leader at %s: %v", address, proxyErr),
 		"the request may have been applied; run `gitswarm events` to check"))
 	return handled
+}
+
+// resumes reports whether the client of a stream continues it if it breaks. Such a stream is cut when the
+// leader changes, because a frozen leader would keep it open and silent.
+func resumes(r *http.Request) bool {
+	query := r.URL.Query()
+	return r.URL.Path == "/v1/logs" && query.Get("follow") == "true" && query.Get("build") == ""
 }
 
 // rewindable prepares a request so that it can be retried. A small body is buffered. A request with

@@ -1,6 +1,6 @@
-// Package logsearch reads logs from the nodes that may have them, merges them by time, and reports what
-// is missing from the result. It also tracks the names under which a service has logged. It does not
-// decide which logs a caller may read, and does not follow.
+// Package logsearch reads and follows logs on the nodes that may have them, merges them by time, and
+// reports what is missing from the result. It also tracks the names under which a service has logged. It
+// does not decide which logs a caller may read.
 package logsearch
 
 import (
@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -25,35 +26,38 @@ type Streams interface {
 type Search struct {
 	Query swarm.LogQuery // without Node and Tasks
 	Tasks []swarm.Task   // the selected tasks that still exist
-	Nodes []swarm.Node   // those that may have logs of Query.Stacks
-
-	// Strict makes it a failure, and not a notice, if one of Nodes has some of Tasks and cannot be read.
-	Strict bool
+	Nodes []swarm.Node   // those that may have logs of Query.Stacks or Query.Access
 }
 
 // Notice reports that lines may be missing from a result.
 type Notice struct {
 	Code string // a swarm.LogGapReason, or one of the constants below
 	Node swarm.NodeID
+	Task swarm.TaskID // one of the selected tasks on that node, if there is any
 	Text string
 }
 
 // The codes of notices about a whole node.
 const (
-	Unreachable = "unreachable"
+	Unreachable = control.LogUnreachable
 	Outdated    = "outdated"
 )
 
-// Result describes how complete the emitted lines are.
-type Result struct {
-	Notices []Notice // sorted by node
-	Failed  error    // see Search.Strict
+// Run calls emit for each line in the order of their times, and returns what may be missing, sorted by
+// node. Nodes of earlier releases ignore Until and Grep, so the caller must apply those too, and then a
+// Tail. Run returns an error only if emit or ctx does.
+func (s Search) Run(ctx context.Context, streams Streams, emit func(swarm.LogLine) error) (notices []Notice, err error) {
+	parts := s.parts()
+	if err := merge(ctx, parts, streams, emit); err != nil {
+		return nil, err
+	}
+	for _, p := range parts {
+		notices = append(notices, p.notices()...)
+	}
+	return notices, nil
 }
 
-// Run calls emit for each line in the order of their times. Nodes of earlier releases ignore Until and
-// Grep, so the caller must apply those too. Run returns an error only if emit or ctx does.
-func (s Search) Run(ctx context.Context, streams Streams, emit func(swarm.LogLine) error) (Result, error) {
-	parts := s.parts()
+func merge(ctx context.Context, parts []*part, streams Streams, emit func(swarm.LogLine) error) error {
 	var sources []wire.Lines
 	for _, p := range parts {
 		sources = append(sources, func(ctx context.Context, emit func(swarm.LogLine) error) error {
@@ -61,18 +65,7 @@ func (s Search) Run(ctx context.Context, streams Streams, emit func(swarm.LogLin
 			return nil
 		})
 	}
-	if err := wire.MergeLines(ctx, sources, false, func(line swarm.LogLine, _ error) error { return emit(line) }); err != nil {
-		return Result{}, err
-	}
-	var result Result
-	for _, p := range parts {
-		if s.Strict && len(p.query.Tasks) > 0 && p.err != nil && !p.removed {
-			result.Failed = errors.Join(result.Failed, p.err)
-			continue
-		}
-		result.Notices = append(result.Notices, p.notices()...)
-	}
-	return result, nil
+	return wire.MergeLines(ctx, sources, false, func(line swarm.LogLine, _ error) error { return emit(line) })
 }
 
 // part is one node's share of a search.
@@ -100,7 +93,7 @@ func (s Search) parts() (parts []*part) {
 		if p.outdated() && (p.query.Grep != "" || !p.query.Until.IsZero()) {
 			p.query.Tail = -1 // its last lines are not the last ones that match
 		}
-		if len(p.query.Tasks) > 0 || !p.outdated() && len(p.query.Stacks) > 0 {
+		if len(p.query.Tasks)+len(p.query.Access) > 0 || !p.outdated() && len(p.query.Stacks) > 0 {
 			parts = append(parts, p)
 		}
 	}
@@ -110,13 +103,16 @@ func (s Search) parts() (parts []*part) {
 // outdated reports whether the node has only the logs of existing containers, and cannot search them.
 func (p *part) outdated() bool { return p.node.Description.Level < swarm.ConditionsLevel }
 
+var errDown = errors.New("node is down")
+
 func (p *part) read(ctx context.Context, streams Streams, emit func(swarm.LogLine) error) {
-	if p.node.State == swarm.NodeDown && len(p.query.Tasks) == 0 {
-		p.err = errors.New("node is down")
+	if p.node.State == swarm.NodeDown || p.removed {
+		p.err = errDown
 		return
 	}
 	p.err = streams.Logs(ctx, p.query, func(line swarm.LogLine) error {
 		if line.Gap == nil {
+			line.Node = p.node.ID
 			return emit(line)
 		}
 		p.addGap(*line.Gap)
@@ -148,13 +144,15 @@ var gapCauses = map[swarm.LogGapReason]string{
 func (p *part) notices() (notices []Notice) {
 	name := cmp.Or(p.node.Description.Hostname, string(p.node.ID))
 	add := func(code, format string, args ...any) {
-		notices = append(notices, Notice{code, p.node.ID, fmt.Sprintf(format, args...)})
+		notices = append(notices, Notice{code, p.node.ID, cmp.Or(p.query.Tasks...), fmt.Sprintf(format, args...)})
 	}
 	for _, gap := range p.gaps {
 		add(string(gap.Reason), "lines of %s on %s between %s and %s are gone: %s", gap.Service, name,
 			gap.From.UTC().Format(time.RFC3339), gap.To.UTC().Format(time.RFC3339), cmp.Or(gapCauses[gap.Reason], string(gap.Reason)))
 	}
 	switch {
+	case p.err != nil && p.removed && p.node.Description.Hostname != "":
+		add(Unreachable, "lines may be missing: %s has left the cluster", name)
 	case p.err != nil && p.removed:
 		add(Unreachable, "lines may be missing: the logs of %s were on a node that has left the cluster", p.query.Tasks[0])
 	case p.err != nil && p.node.State == swarm.NodeDown:

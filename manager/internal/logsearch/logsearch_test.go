@@ -42,24 +42,24 @@ func gap(from, to int64) swarm.LogLine {
 	return swarm.LogLine{Gap: &swarm.LogGap{Service: "shop/web", Reason: swarm.LogEvicted, From: time.Unix(from, 0), To: time.Unix(to, 0)}}
 }
 
-func run(t *testing.T, search Search, streams Streams) (output string, failed error) {
+func run(t *testing.T, search Search, streams Streams) (output string) {
 	t.Helper()
 	search.Query.Stacks = []swarm.LogSelector{{Key: "shop"}}
-	result, err := search.Run(t.Context(), streams, func(line swarm.LogLine) error {
+	notices, err := search.Run(t.Context(), streams, func(line swarm.LogLine) error {
 		output += string(line.Text) + " "
 		return nil
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, notice := range result.Notices {
+	for _, notice := range notices {
 		output += "\n" + notice.Code + ": " + notice.Text
 	}
-	return output, result.Failed
+	return output
 }
 
 func TestLinesOfAllNodesAreMergedAndWhatIsMissingIsNamed(t *testing.T) {
-	search := Search{Query: swarm.LogQuery{Tail: -1}, Strict: true, Tasks: []swarm.Task{{ID: "shop/web.1.a", Node: "a"}}, Nodes: []swarm.Node{
+	search := Search{Query: swarm.LogQuery{Tail: -1}, Tasks: []swarm.Task{{ID: "shop/web.1.a", Node: "a"}}, Nodes: []swarm.Node{
 		node("a", swarm.NodeReady, swarm.Level), node("b", swarm.NodeReady, swarm.Level), node("c", swarm.NodeDown, swarm.Level),
 		node("d", swarm.NodeReady, swarm.Level), node("e", swarm.NodeReady, swarm.ConditionsLevel-1),
 	}}
@@ -68,13 +68,13 @@ func TestLinesOfAllNodesAreMergedAndWhatIsMissingIsNamed(t *testing.T) {
 evicted: lines of shop/web on host-b between 1970-01-01T00:00:10Z and 1970-01-01T00:01:00Z are gone: the node ran out of space for logs
 unreachable: lines may be missing: host-c is down; its logs are unavailable until it returns
 unreachable: lines may be missing: the logs on host-d could not be read: no route`
-	if got, failed := run(t, search, streams); got != want || failed != nil {
-		t.Errorf("got %v and\n%s\nwant\n%s", failed, got, want)
+	if got := run(t, search, streams); got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 
-	delete(streams, "a")
-	if got, failed := run(t, search, streams); failed == nil || !strings.HasPrefix(got, "71 72 74 ") {
-		t.Errorf("without the node of a task, got %q, %v; want the other lines and a failure", got, failed)
+	search.Nodes[0].State = swarm.NodeDown
+	if got := run(t, search, streams); !strings.HasPrefix(got, "71 72 74 \nunreachable: lines may be missing: host-a is down") {
+		t.Errorf("without the node of a task, got %q; want the other lines and a notice", got)
 	}
 }
 
@@ -84,22 +84,22 @@ func TestAnOlderNodeSendsAllLinesOfASearch(t *testing.T) {
 		Nodes: []swarm.Node{node("a", swarm.NodeReady, swarm.ConditionsLevel-1)},
 	}
 	streams := nodeStreams{"a": {line(1), line(2)}}
-	if got, _ := run(t, search, streams); got != "2 " {
+	if got := run(t, search, streams); got != "2 " {
 		t.Errorf("got %q, want the last line and no notice", got)
 	}
 	search.Query.Grep = "1"
-	if got, _ := run(t, search, streams); !strings.HasPrefix(got, "1 2 \noutdated: lines may be missing: host-a runs an older version") {
+	if got := run(t, search, streams); !strings.HasPrefix(got, "1 2 \noutdated: lines may be missing: host-a runs an older version") {
 		t.Errorf("got %q, want both lines and a notice", got)
 	}
 }
 
 func TestATaskOnARemovedNodeDoesNotFailASearch(t *testing.T) {
 	search := Search{
-		Query: swarm.LogQuery{Tail: -1}, Strict: true, Tasks: []swarm.Task{{ID: "shop/web.1.a", Node: "a"}, {ID: "shop/web.1.b", Node: "b"}},
+		Query: swarm.LogQuery{Tail: -1}, Tasks: []swarm.Task{{ID: "shop/web.1.a", Node: "a"}, {ID: "shop/web.1.b", Node: "b"}},
 		Nodes: []swarm.Node{node("b", swarm.NodeReady, swarm.Level)},
 	}
 	want := "1 \nunreachable: lines may be missing: the logs of shop/web.1.a were on a node that has left the cluster"
-	if got, failed := run(t, search, nodeStreams{"b": {line(1)}}); got != want || failed != nil {
-		t.Errorf("got %q, %v; want %q", got, failed, want)
+	if got := run(t, search, nodeStreams{"b": {line(1)}}); got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

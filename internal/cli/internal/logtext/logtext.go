@@ -8,14 +8,15 @@ import (
 	"fmt"
 	"hash/fnv"
 	"io"
+	"slices"
 	"strings"
-	"time"
 
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/logcursor"
 )
 
-// Printer prints log lines. After a reconnect to the daemon, it skips lines that it has already
-// printed.
+// Printer prints log lines with their bytes unchanged. After Cursor.Resume, it skips lines that it has
+// already printed.
 type Printer struct {
 	Out, Err io.Writer                      // required
 	Colour   func(code, text string) string // required
@@ -24,10 +25,16 @@ type Printer struct {
 	NoPrefix bool                           // omit the origin prefix
 	Stacks   bool                           // include the stack name in the prefix
 
-	width   int
-	newest  map[string]time.Time // timestamp of the last printed line, by origin
-	noticed map[string]bool
+	Cursor *logcursor.Stream // required
+
+	width      int
+	noticed    map[string]bool
+	unfinished []*control.LogLine // with Raw set; at most one for each task and stream
 }
+
+// maxLineBytes is the length at which a line is broken. Until its end arrives, a line is kept in memory,
+// so that other replicas cannot interrupt it.
+const maxLineBytes = 256 << 20
 
 // Print prints one JSON-encoded log line received from the daemon.
 func (p *Printer) Print(data []byte) error {
@@ -35,34 +42,53 @@ func (p *Printer) Print(data []byte) error {
 	if err := json.Unmarshal(data, &line); err != nil {
 		return fmt.Errorf("read log line: %w", err)
 	}
-	if line.Notice != "" {
-		return p.printNotice(line.Text)
-	}
-	origin, name := line.Task, line.Task
-	if r := line.Request; r != nil {
-		origin, name = line.Node+" "+string(r.Service), cmp.Or(line.Task, string(r.Service))
-	}
-	if p.isDuplicate(origin, line.At) {
+	switch {
+	case !p.Cursor.IsNew(line):
 		return nil
-	}
-
-	if p.JSON {
+	case line.Notice != "":
+		return p.printNotice(line.Text)
+	case p.JSON:
 		_, err := fmt.Fprintf(p.Out, "%s\n", data)
 		return err
 	}
-	var out strings.Builder
+	line.Raw = line.Bytes()
+	if at := slices.IndexFunc(p.unfinished, func(l *control.LogLine) bool { return l.Task == line.Task && l.Stderr == line.Stderr }); at >= 0 {
+		line.Raw = append(p.unfinished[at].Raw, line.Raw...)
+		p.unfinished = slices.Delete(p.unfinished, at, at+1)
+	}
+	if line.Partial && len(line.Raw) < maxLineBytes {
+		p.unfinished = append(p.unfinished, &line)
+		return nil
+	}
+	return p.printLine(&line)
+}
+
+// Flush prints the lines whose end has not arrived.
+func (p *Printer) Flush() (err error) {
+	for _, line := range p.unfinished {
+		err = cmp.Or(err, p.printLine(line))
+	}
+	p.unfinished = nil
+	return err
+}
+
+func (p *Printer) printLine(line *control.LogLine) error {
+	name := line.Task
+	if line.Request != nil {
+		name = cmp.Or(name, string(line.Request.Service))
+	}
+	var out []byte
 	if !p.NoPrefix {
-		out.WriteString(p.prefix(name))
+		out = append(out, p.prefix(name)...)
 	}
 	if p.Times {
-		out.WriteString(p.Colour("2", line.At.UTC().Format("2006-01-02T15:04:05.000Z")) + " ")
+		out = append(out, p.Colour("2", line.At.UTC().Format("2006-01-02T15:04:05.000Z"))+" "...)
 	}
-	out.WriteString(line.Text)
 	to := p.Out
 	if line.Stderr {
 		to = p.Err
 	}
-	_, err := fmt.Fprintln(to, out.String())
+	_, err := to.Write(append(append(out, line.Raw...), '\n'))
 	return err
 }
 
@@ -77,31 +103,6 @@ func (p *Printer) printNotice(text string) error {
 	p.noticed[text] = true
 	_, err := fmt.Fprintln(p.Err, p.Colour("33", "warning:"), text)
 	return err
-}
-
-// isDuplicate reports whether a line was already printed before a reconnect. Distinct lines can
-// share a timestamp, so only lines strictly older than the newest one from the same origin count as
-// duplicates.
-func (p *Printer) isDuplicate(origin string, at time.Time) bool {
-	if newest, ok := p.newest[origin]; ok && at.Before(newest) {
-		return true
-	}
-	if p.newest == nil {
-		p.newest = map[string]time.Time{}
-	}
-	p.newest[origin] = at
-	return false
-}
-
-// Last returns the time from which to resume an interrupted stream. The argument is the time at
-// which the stream started.
-func (p *Printer) Last(since time.Time) time.Time {
-	for _, at := range p.newest {
-		if at.After(since) {
-			since = at.Add(time.Nanosecond)
-		}
-	}
-	return since
 }
 
 // prefix returns a line prefix such as "web.1.k3x9q2 | ". It is padded to the widest prefix so far,
