@@ -3,8 +3,10 @@ package cli
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"syscall"
 	"testing"
@@ -40,5 +42,24 @@ func TestRefusedConnectionSuggestsAnotherManager(t *testing.T) {
 	text := client.unreachable(&net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}).Error()
 	if !strings.Contains(text, "context add prod --replace --host") || strings.Contains(text, "--ca-pin") {
 		t.Errorf("got %q, want the command that selects another manager, and no advice on pins", text)
+	}
+}
+
+func TestBrokenStreamDeliversNoHalfLine(t *testing.T) {
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, "whole\nhal")
+		_ = http.NewResponseController(w).Flush()
+		panic(http.ErrAbortHandler)
+	}))
+	defer server.Close()
+	client, err := NewClient(&App{}, contexts.Context{Host: server.URL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	client.http.Transport = server.Client().Transport
+	var got string
+	err = client.Stream(t.Context(), "/v1/logs", nil, func(line []byte) error { got += string(line); return nil })
+	if got != "whole" || !errors.Is(err, ErrStreamEnded) {
+		t.Errorf("got %q, %v; want the whole line and ErrStreamEnded", got, err)
 	}
 }

@@ -97,6 +97,8 @@ func TestLogsAreFollowedThroughADaemonsRestart(t *testing.T) {
 	if got := w.run(0, "logs", "shop/web", "--since", begun); strings.Contains(got, "started") || !strings.Contains(got, "said-by-2") {
 		t.Errorf("--since the first request is\n%s", got)
 	}
+	w.in("shop/web.1", "get", "http://127.0.0.1:8080/log?text=M%FCller")
+	w.until("logs -f passes Latin-1 through", func() bool { return strings.Contains(said.String(), "M\xfcller") })
 	expect(t, "the log of a job that ended", w.run(0, "logs", "shop/job"), "hello from v1")
 	if got := w.run(0, "logs", "shop/web.2"); strings.Contains(got, "said-by-1") {
 		t.Errorf("the log of web.2 has web.1's lines:\n%s", got)
