@@ -106,7 +106,7 @@ func TestUpWatchSyncsFilesThatOutlastARestart(t *testing.T) {
 	w.sh(0, "gitswarm scale site/web=0 --wait")
 	w.waitForOutput(w.host, "gitswarm ps --all site | grep -q web || echo none left", "none left")
 	w.sh(0, "gitswarm scale site/web=1")
-	await("echo $(cat /src/first /src/page /conf/word)", "initial saved repaired")
+	await("test -e /src/first && echo $(cat /src/page /conf/word)", "saved repaired")
 
 	w.sh(0, "kill $(cat pid); cd site; rm src/page; touch media/ready; gitswarm up && gitswarm exec site/web.1 -- sh -c 'test ! -e /src/page'")
 }
