@@ -8,6 +8,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/api/logline"
 	"github.com/gitswarm/gitswarm/manager/internal/logsearch"
 	"github.com/gitswarm/gitswarm/manager/status"
@@ -72,6 +73,9 @@ func (s *Server) streamLogs(ctx context.Context, query logQuery, search logsearc
 		}
 		for _, notice := range notices {
 			err = cmp.Or(err, out.Notice(notice))
+		}
+		if err == nil && search.ReachedNoTask(notices) {
+			return failure.Unavailable("no node with the selected tasks can be read", "run `gitswarm node ls` to check the nodes")
 		}
 		return err
 	}

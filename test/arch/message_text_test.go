@@ -22,7 +22,7 @@ var textReaders = map[string][]string{
 		"manager/api/environments.go:legacyEventNames", "swarm/rollout.go:IsManual", "internal/pulllimit/",
 	},
 	"the text is data: a log line, a comment, a crash to deduplicate, a file in /proc or a command": {
-		"internal/cli/stack/logs_older.go", "manager/api/log_selection.go", "manager/forge/comments.go",
+		"internal/cli/stack/logs_older.go", "manager/forge/comments.go",
 		"manager/admission/crashes.go", "internal/supervisor/memory.go", "nodeagent/network/repair.go:concerned",
 	},
 	"it only shortens a message for display": {

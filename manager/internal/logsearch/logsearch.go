@@ -57,6 +57,21 @@ func (s Search) Run(ctx context.Context, streams Streams, emit func(swarm.LogLin
 	return notices, nil
 }
 
+// ReachedNoTask reports whether the notices of a search say that none of the nodes with selected tasks could
+// be read. Nodes that have left the cluster do not count, because no later search can do better.
+func (s Search) ReachedNoTask(notices []Notice) bool {
+	missing := false
+	for _, p := range s.parts() {
+		if len(p.query.Tasks) == 0 || p.removed {
+			continue
+		}
+		if missing = slices.ContainsFunc(notices, func(n Notice) bool { return n.Node == p.node.ID && n.Code == Unreachable }); !missing {
+			break
+		}
+	}
+	return missing
+}
+
 func merge(ctx context.Context, parts []*part, streams Streams, emit func(swarm.LogLine) error) error {
 	var sources []wire.Lines
 	for _, p := range parts {

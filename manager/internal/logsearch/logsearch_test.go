@@ -55,6 +55,9 @@ func run(t *testing.T, search Search, streams Streams) (output string) {
 	for _, notice := range notices {
 		output += "\n" + notice.Code + ": " + notice.Text
 	}
+	if search.ReachedNoTask(notices) {
+		output += "\nfailed"
+	}
 	return output
 }
 
@@ -73,8 +76,12 @@ unreachable: lines may be missing: the logs on host-d could not be read: no rout
 	}
 
 	search.Nodes[0].State = swarm.NodeDown
-	if got := run(t, search, streams); !strings.HasPrefix(got, "71 72 74 \nunreachable: lines may be missing: host-a is down") {
-		t.Errorf("without the node of a task, got %q; want the other lines and a notice", got)
+	if got := run(t, search, streams); !strings.HasPrefix(got, "71 72 74 ") || !strings.HasSuffix(got, "failed") {
+		t.Errorf("without the node of the only task, got %q; want the other lines and a failure", got)
+	}
+	search.Tasks = append(search.Tasks, swarm.Task{ID: "shop/web.2.b", Node: "b"})
+	if got := run(t, search, streams); !strings.Contains(got, "host-a is down") || strings.HasSuffix(got, "failed") {
+		t.Errorf("without the node of one of two tasks, got %q; want a notice and no failure", got)
 	}
 }
 
