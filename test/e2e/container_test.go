@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"encoding/json"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -9,6 +10,8 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
+	"github.com/gitswarm/gitswarm/internal/usage"
+	"github.com/gitswarm/gitswarm/internal/usage/chart"
 )
 
 // in runs the app's tools in a replica, and returns what they print.
@@ -138,6 +141,21 @@ func TestAContainerThatTakesTooMuchMemoryIsToldSo(t *testing.T) {
 	})
 	if kept(other, w.healthy("shop/other")) != 1 {
 		t.Error("the other service was touched")
+	}
+
+	totals := func() map[string]usage.ServicePoint {
+		var out chart.StackUsage
+		must(t, json.Unmarshal([]byte(w.run(0, "stats", "shop", "--since", "1h", "-o", "json")), &out))
+		return out.Range.Totals
+	}
+	w.until("the usage history has the restart", func() bool { return totals()["web"].Restarts > 0 })
+	w.kill()
+	_, err := w.StartDaemon(t.Context())
+	must(t, err)
+	w.until("the daemon knows its tasks", func() bool { return kept(other, w.healthy("shop/other")) == 1 })
+	w.until("the usage history has survived the daemon", func() bool { return len(totals()) == 2 })
+	if web := totals()["web"]; web.OOMKills == 0 || web.Restarts != 1 || web.ReplicaPeak != 48<<20 {
+		t.Errorf("usage of web = %+v, want one restart after an OOM kill at its limit", web)
 	}
 }
 
