@@ -12,6 +12,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/testutil/fakecluster"
+	"github.com/gitswarm/gitswarm/internal/usage/chart"
 )
 
 func TestStatsTraceTroubleToItsChange(t *testing.T) {
@@ -67,6 +68,17 @@ func TestStatsTraceTroubleToItsChange(t *testing.T) {
 	for _, args := range []string{"--since 1d", "--since 1d --node m1"} {
 		if got := stats("staging", args); !strings.Contains(got, "wiki/db") || strings.Contains(got, "shop") || strings.Contains(got, "disk") {
 			t.Errorf("stats %s in staging shows more or less than its stack:\n%s", args, got)
+		}
+	}
+}
+
+func TestEveryPossibleCauseIsListed(t *testing.T) {
+	changes := []chart.UsageMarker{
+		{Change: "c-1"}, {Change: "c-2"}, {Change: "c-3"}, {Change: "c-4", Regressions: []chart.UsageRegression{{Earliest: "c-2"}}}, {Change: "c-5"},
+	}
+	for i, want := range []bool{false, true, true, true, false} {
+		if mayBeToBlame(changes, i) != want {
+			t.Errorf("%s may be to blame: %v, want %v", changes[i].Change, !want, want)
 		}
 	}
 }

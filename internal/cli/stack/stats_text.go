@@ -248,7 +248,7 @@ func (s usageScreen) writeChanges(stack string, markers []chart.UsageMarker) {
 	s.printf("\n")
 	hidden, suspect := 0, changes[len(changes)-1].Change
 	for i, m := range changes {
-		if len(m.Regressions) == 0 && i < len(changes)-listedChanges && s.Output == "" {
+		if !mayBeToBlame(changes, i) && i < len(changes)-listedChanges && s.Output == "" {
 			hidden++
 			continue
 		}
@@ -271,6 +271,19 @@ func (s usageScreen) writeChanges(stack string, markers []chart.UsageMarker) {
 	if suspect != "" {
 		s.printf("to compare before and after a change → gitswarm stats %s --since %s\n", stack, suspect)
 	}
+}
+
+// mayBeToBlame reports whether a change is among the possible causes of a regression.
+func mayBeToBlame(changes []chart.UsageMarker, i int) bool {
+	for n := i; n < len(changes); n++ {
+		for _, r := range changes[n].Regressions {
+			startsLater := slices.ContainsFunc(changes[i+1:n+1], func(m chart.UsageMarker) bool { return m.Change == r.Earliest })
+			if n == i || r.Earliest != "" && !startsLater {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // changeText returns a line such as "c-17  Dec 26 01:31  commit main@81af14c by Ana: cache rendered pages".
