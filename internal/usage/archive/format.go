@@ -6,6 +6,7 @@ import (
 	"hash/crc32"
 	"iter"
 	"math/bits"
+	"slices"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/usage"
@@ -153,6 +154,7 @@ func (f *storedFrame) parse(body cursor) bool {
 	f.window = usage.Window{Since: time.Unix(int64(start), 0), Until: time.Unix(int64(start+step), 0)}
 	f.known = min(len(f.keys), int(first))
 	f.keys = append(f.keys[:f.known], make([]usage.Key, int(first)-f.known)...)
+	f.keys = slices.Grow(f.keys, int(added))
 	for range added {
 		service, key, source := body.blob(), body.blob(), body.blob()
 		owner := swarm.LogOwner{Key: string(key), Source: swarm.SourceID(source)}
@@ -177,11 +179,20 @@ func (f *storedFrame) rows(yield func(int, cursor) bool) {
 func (f *storedFrame) decode(row cursor, totals *usage.Totals) *usage.Totals {
 	*totals = usage.Totals{}
 	start := f.window.Since.Unix()
-	for mask := row.number() & (1<<len(totals) - 1); mask != 0; mask &= mask - 1 {
-		field, zigzag := bits.TrailingZeros64(mask), row.number()
+	mask := row.number() & (1<<len(totals) - 1)
+	var zigzag, shift uint64
+	for _, b := range row { // queries spend most of their time here, so the varints are read in one loop
+		if zigzag, shift = zigzag|uint64(b&0x7f)<<(shift&63), shift+7; b >= 0x80 {
+			continue
+		}
+		if mask == 0 {
+			break
+		}
+		field := bits.TrailingZeros64(mask)
 		if totals[field] = int64(zigzag>>1) ^ -int64(zigzag&1); usage.IsTime(field) {
 			totals[field] += start
 		}
+		mask, zigzag, shift = mask&(mask-1), 0, 0
 	}
 	return totals
 }

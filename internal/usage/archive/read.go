@@ -45,7 +45,7 @@ func (a *Archive) Read(ctx context.Context, query usage.Range) (*usage.Report, e
 type tally struct {
 	usage.Series
 	points bool // otherwise it gets only a total
-	done   bool // an earlier scan has computed the total
+	done   bool // it needs no total, or an earlier scan has computed it
 }
 
 // scan is one pass over the files.
@@ -139,6 +139,7 @@ func (s span) tierFor(windows []usage.Window) (best int, wanted bool) {
 // add adds the frames of a file.
 func (s *scan) add(data []byte) {
 	windows := s.query.Windows
+	skipped := &tally{done: true}
 	var totals usage.Totals
 	var tallies []*tally // by the index of the key, to save a lookup for each row
 	for frame := range frames(data) {
@@ -152,11 +153,10 @@ func (s *scan) add(data []byte) {
 		}
 		s.host.Add(window, &totals)
 		for index, row := range frame.rows {
-			if !s.query.Selects(frame.keys[index], frame.window) {
-				continue
-			}
-			if tallies[index] == nil {
-				tallies[index] = s.tallyOf(frame.keys[index])
+			if key := &frame.keys[index]; tallies[index] == nil || key.Owner.Key == "" { // that selection depends on the time
+				if tallies[index] = skipped; s.query.Selects(*key, frame.window) {
+					tallies[index] = s.tallyOf(*key)
+				}
 			}
 			if t := tallies[index]; t.points {
 				t.Add(window, frame.decode(row, &totals))
@@ -168,8 +168,10 @@ func (s *scan) add(data []byte) {
 }
 
 func (s *scan) tallyOf(key usage.Key) *tally {
-	if s.services[key] == nil {
-		s.services[key] = &tally{Series: usage.Series{Key: key}, points: len(s.services) < s.room}
+	t := s.services[key]
+	if t == nil {
+		t = &tally{Series: usage.Series{Key: key}, points: len(s.services) < s.room}
+		s.services[key] = t
 	}
-	return s.services[key]
+	return t
 }

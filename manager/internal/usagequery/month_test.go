@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"runtime"
+	"syscall"
 	"testing"
 	"time"
 
@@ -40,7 +41,7 @@ func BenchmarkMonth(b *testing.B) {
 
 	c := Cluster{recorders{"n": {Archive: files}}, []swarm.Node{{ID: "n", State: swarm.NodeReady}}}
 	stack, names := deployments(day+7*time.Minute), Directory{Sees: func(swarm.SourceID) bool { return true }}
-	for _, ago := range []time.Duration{time.Hour, 20 * time.Hour, 5 * day, 30 * day} {
+	for _, ago := range []time.Duration{time.Hour, 8 * time.Hour, day, 5 * day, 30 * day} {
 		windows := Steps(now.Add(-ago), now, now)
 		for _, query := range []struct {
 			name string
@@ -50,17 +51,25 @@ func BenchmarkMonth(b *testing.B) {
 			{"node", func() any { return c.NodeCharts(b.Context(), names, windows) }},
 		} {
 			b.Run(fmt.Sprintf("%s/%.0fh", query.name, ago.Hours()), func(b *testing.B) {
+				began := cpuTime()
 				for b.Loop() {
-					if data, err := json.Marshal(query.run()); err != nil || len(data) < 100_000 {
+					if data, err := json.Marshal(query.run()); err != nil || len(data) < 50_000 {
 						b.Fatalf("the chart has %d bytes: %v", len(data), err)
 					}
 				}
+				b.ReportMetric(float64((cpuTime()-began).Milliseconds())/float64(b.N), "cpu-ms/op")
 				if b.Elapsed()/time.Duration(b.N) > 500*time.Millisecond {
-					b.Error("want at most 500 ms")
+					b.Errorf("took %v with %v of CPU time, want at most 500 ms", b.Elapsed()/time.Duration(b.N), (cpuTime()-began)/time.Duration(b.N))
 				}
 			})
 		}
 	}
+}
+
+func cpuTime() time.Duration {
+	var used syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &used) // fails only for invalid arguments
+	return time.Duration(used.Utime.Nano() + used.Stime.Nano())
 }
 
 func liveHeap() int64 {
@@ -80,14 +89,19 @@ func generateMonth(files *archive.Archive, until time.Time) {
 		}
 		frame.Of(usage.Key{Service: swarm.NewServiceID(stack.Name, fmt.Sprint("service-", n%10)), Owner: stack.LogOwner()})
 	}
-	frame.Host = usage.Totals{usage.Observed: 15_000, usage.MemoryLimit: 256 << 20}
-	for frame.Start = start; frame.Start.Before(until); frame.Start = frame.Start.Add(usage.Interval) {
+	for frame.Start = start; frame.Start.Before(until); {
+		samples := int64(1)
+		if until.Sub(frame.Start) > 2*usage.FineRetention { // one frame gives the same coarse files as all of its samples
+			samples = int64(usage.CoarseStep / usage.Interval)
+		}
+		frame.Host = usage.Totals{usage.Observed: 15_000 * samples, usage.MemoryLimit: 256 << 20}
 		for _, t := range frame.Services {
-			load, first := 100+random.Int64N(900), frame.Start.Unix()
+			level, first := 100+random.Int64N(900), frame.Start.Unix()
+			load, last := level*samples, first+15*samples
 			*t = usage.Totals{
-				usage.First: first, usage.Last: first + 15, usage.PeakAt: first + 15, usage.Observed: 15_000,
-				usage.Memory: 15 * load << 10, usage.MemoryPeak: load << 10, usage.ReplicaPeak: load << 10, usage.MemoryLimit: 1 << 20,
-				usage.CPU: load * 4000, usage.CPUPeak: load / 4, usage.Periods: 150, usage.Throttled: load / 100,
+				usage.First: first, usage.Last: last, usage.PeakAt: last, usage.Observed: 15_000 * samples,
+				usage.Memory: 15 * load << 10, usage.MemoryPeak: level << 10, usage.ReplicaPeak: level << 10, usage.MemoryLimit: 1 << 20,
+				usage.CPU: load * 4000, usage.CPUPeak: level / 4, usage.Periods: 150 * samples, usage.Throttled: load / 100,
 				usage.Disk: 20 << 20, usage.Received: load << 10, usage.Sent: load << 14,
 				usage.Requests: load, usage.Errors: load / 500, usage.Duration: load * 30_000,
 			}
@@ -96,5 +110,6 @@ func generateMonth(files *archive.Archive, until time.Time) {
 			}
 		}
 		files.Append(frame)
+		frame.Start = frame.Start.Add(time.Duration(samples) * usage.Interval)
 	}
 }

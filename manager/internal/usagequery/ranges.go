@@ -10,8 +10,9 @@ import (
 	"github.com/gitswarm/gitswarm/internal/usage/chart"
 )
 
+// steps lacks 5 minutes, with which a chart would read nearly all of a node's fine files.
 var steps = []time.Duration{
-	usage.Interval, 30 * time.Second, time.Minute, 2 * time.Minute, 5 * time.Minute,
+	usage.Interval, 30 * time.Second, time.Minute, 2 * time.Minute,
 	usage.CoarseStep, 20 * time.Minute, 30 * time.Minute, time.Hour, 2 * time.Hour, 3 * time.Hour, 6 * time.Hour,
 }
 
