@@ -9,6 +9,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/util/bytesize"
 	"github.com/gitswarm/gitswarm/manager/api/access"
+	"github.com/gitswarm/gitswarm/manager/internal/logsearch"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -25,9 +26,12 @@ func (s *Server) accessLog(ctx context.Context, query logQuery, filter func(emit
 	if len(targets) == 0 {
 		return func(context.Context, emitter) error { return nil }, nil
 	}
-	req := swarm.LogQuery{Access: targets, Follow: query.Follow, Since: query.Since, Tail: query.Tail}
+	search := logsearch.Search{Query: swarm.LogQuery{Access: targets, Since: query.Since, Tail: query.Tail}, Nodes: s.View().Nodes()}
 	return func(ctx context.Context, emit emitter) error {
-		return s.Streams.Logs(ctx, req, func(line swarm.LogLine) error { return filter(emit, formatAccessLog(line)) })
+		return s.streamLogs(ctx, query, search, emit, logsearch.Output{
+			Line:     func(line swarm.LogLine) error { return filter(emit, formatAccessLog(line)) },
+			CaughtUp: func() error { return nil },
+		})
 	}, nil
 }
 
