@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -40,6 +41,15 @@ func TestACommandWithoutAnActionAddsNoField(t *testing.T) {
 	data, err := json.Marshal(p)
 	if text := string(data); err != nil || !strings.Contains(text, `"command":"gitswarm doctor"`) || strings.Contains(text, `"action"`) {
 		t.Errorf("got %s, %v; want a command and no action", data, err)
+	}
+}
+
+func TestARecoveryNamesTheCopyOfItsCommand(t *testing.T) {
+	e := newEstate()
+	id := e.backup(time.Hour).ID
+	want := Action{Kind: actionRestore, Target: "shop/data", Copy: id, command: "gitswarm volume restore shop/data " + id}
+	if got := e.recoveryOptions(e.Volumes[0])[0]; got.Action != want || got.Command != want.command {
+		t.Errorf("got %+v, want the action %+v", got, want)
 	}
 }
 

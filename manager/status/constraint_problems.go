@@ -104,10 +104,10 @@ func (s Snapshot) pinnedProblem(r swarm.StackRecord, service swarm.Service) Prob
 // unpinOptions returns the ways to give a pinned service another node.
 func (s Snapshot) unpinOptions(service swarm.Service) (options []Option) {
 	if node, labels := s.nodeToLabel(service); len(labels) > 0 {
-		options = append(options, Option{
-			"place", "Let " + s.Hostname(node) + " run " + service.Name + ", if it has what the label stands for",
-			"gitswarm node label " + s.nodeArgument(node) + " " + strings.Join(labels, " "),
-		})
+		options = append(options, newOption(
+			"place", "Let "+s.Hostname(node)+" run "+service.Name+", if it has what the label stands for",
+			commandOnly("gitswarm node label "+s.nodeArgument(node)+" "+strings.Join(labels, " ")),
+		))
 	}
 	text := fmt.Sprintf("Change the constraints of %s (%s) in its Compose file and deploy that, or add a node that meets them",
 		service.Name, strings.Join(service.Constraints, ", "))
@@ -167,7 +167,8 @@ func (s Snapshot) roomOption(r swarm.StackRecord, v swarm.KeptVolume) (option Op
 		case node.Availability == swarm.NodeActive:
 			return Option{}, false
 		default:
-			option = Option{"place", "Let " + s.Hostname(node.ID) + ", which is " + string(node.Availability) + ", take the data", "gitswarm node activate " + s.nodeArgument(node.ID)}
+			option = newOption("place", "Let "+s.Hostname(node.ID)+", which is "+string(node.Availability)+", take the data",
+				action(viewNode, "node activate", s.nodeArgument(node.ID)))
 		}
 	}
 	return option, true

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -122,12 +123,9 @@ func (s Snapshot) awaitedVolumeProblems() (found []Problem) {
 			if a.slots != "" {
 				text = fmt.Sprintf("has no data for %s, but a copy exists, so none is started empty", volumeslots.Describe(a.slots))
 			}
-			options := append(s.awaitedOptions(a), Option{"release", "Start with an EMPTY volume; the copies are kept", "gitswarm volume abandon " + name})
+			options := append(s.awaitedOptions(a), newOption("release", "Start with an EMPTY volume; the copies are kept", commandOnly("gitswarm volume abandon "+name)))
 			problem := Problem{Code: codeAwaitsRestore, Stack: r.Name, Subject: name, Text: text, Advice: &Advice{options}}
-			problem.Action = inspectVolume(name)
-			if first := options[0].Command; first != "" {
-				problem.Action.command = first // the volume's page offers every option
-			}
+			problem.Action = cmp.Or(options[0].Action, inspectVolume(name))
 			found = append(found, problem)
 		}
 	}
@@ -144,7 +142,7 @@ func (s Snapshot) awaitedOptions(a awaited) []Option {
 	if len(a.copies.NewestOfEachSlot()) > 1 {
 		text = "Restore each replica from its newest copy"
 	}
-	return []Option{{"restore", text, "gitswarm volume restore " + s.shown(a.id)}}
+	return []Option{newOption("restore", text, commandOnly("gitswarm volume restore "+s.shown(a.id)))}
 }
 
 // awaitedCause returns the ID of the problem about a volume that holds a service, or "". Until the first

@@ -19,7 +19,7 @@ func (s Snapshot) incompleteDataProblems(r swarm.StackRecord) (found []Problem) 
 		if task.Status.Incomplete == "" || !task.Status.State.Running() || task.Desired != swarm.DesiredRun || s.unobserved(task) {
 			continue
 		}
-		keep := Option{"adopt", "If the log shows that nothing is missing, keep the data", fmt.Sprintf("gitswarm restart %s --wait", task.Service)}
+		keep := newOption("adopt", "If the log shows that nothing is missing, keep the data", restart(task.Service).with("--wait"))
 		found = append(found, Problem{
 			Code: codeDataIncomplete, Subject: string(r.Name), Service: task.Service, Since: task.Status.Started,
 			Text:   fmt.Sprintf("the first start of %s was cut short, so its data in %s may be incomplete", s.nameOf(task), task.Status.Incomplete),
@@ -58,7 +58,7 @@ func (s Snapshot) startOverOption(r swarm.StackRecord, task swarm.Task) Option {
 					abandon = fmt.Sprintf("gitswarm volume rm %s --node %s && %s", s.shown(volume.ID), s.nodeArgument(old.Node), abandon)
 				}
 				command := fmt.Sprintf("gitswarm stop %s --wait && %s && gitswarm start %[1]s", r.Name, abandon)
-				return Option{"release", fix + " with an EMPTY volume", command}
+				return newOption("release", fix+" with an EMPTY volume", commandOnly(command))
 			}
 		}
 	}

@@ -28,7 +28,7 @@ func (s Snapshot) missingDirectoryProblems(r swarm.StackRecord) (found []Problem
 		if dir := s.missingDirectory(r, task); dir != "" {
 			problem.Text = fmt.Sprintf("%s cannot start: host directory %s on %s had files, and is now missing or empty", s.nameOf(task), dir, node)
 			command := fmt.Sprintf("gitswarm volume abandon %s --node %s", shellwords.Quote(dir), s.nodeArgument(task.Node))
-			options = append(options, Option{"release", "If the data is gone for good, start with an EMPTY directory", command})
+			options = append(options, newOption("release", "If the data is gone for good, start with an EMPTY directory", commandOnly(command)))
 		}
 		problem.Advice = &Advice{options}
 		found = append(found, problem)

@@ -67,7 +67,7 @@ func (s Snapshot) lostDirectoryProblem(service swarm.Service, task swarm.Task) P
 		Since: s.node(task.DataNode).Since, Cause: s.lostNodeCause(task.DataNode),
 		Advice: &Advice{append(s.waitOptions(task.DataNode),
 			Option{Kind: "restore", Text: "Copy your own backup of the files to another node" + thenRename},
-			Option{"release", "As a last resort, start with an EMPTY directory", strings.Join(commands, " && ")},
+			newOption("release", "As a last resort, start with an EMPTY directory", commandOnly(strings.Join(commands, " && "))),
 		)},
 	}
 }

@@ -22,6 +22,11 @@ type Option struct {
 	Kind    string `json:"kind" enum:"wait,failover,restore,adopt,release,place"`
 	Text    string `json:"text" doc:"what it does and what it costs, or why it is not possible"`
 	Command string `json:"command,omitempty" doc:"absent if the option is not possible or needs no command"`
+	Action  Action `json:"action,omitzero" required:"false" doc:"the command in structured form; absent if it needs a terminal"`
+}
+
+func newOption(kind, text string, next Action) Option {
+	return Option{Kind: kind, Text: text, Command: next.command, Action: next}
 }
 
 // lostVolumeProblems reports volumes that are in use but on a node that is down or gone.
@@ -120,7 +125,7 @@ func (s Snapshot) waitOptions(node swarm.NodeID) []Option {
 	if s.node(node).ID == "" {
 		return nil
 	}
-	return []Option{{"wait", "Wait for " + s.Hostname(node) + " if it can come back: no data is lost", "gitswarm node inspect " + s.nodeArgument(node)}}
+	return []Option{newOption("wait", "Wait for "+s.Hostname(node)+" if it can come back: no data is lost", inspectNode(s.nodeArgument(node)))}
 }
 
 // nodeArgument names a node in a command. A host that has joined again shares its name with its former self.
@@ -158,7 +163,7 @@ func (s Snapshot) restoreOptions(list copies.List, v swarm.KeptVolume) (options 
 	others := alternatives(list, v)
 	offered := worthOffering(others)
 	for _, c := range offered {
-		options = append(options, Option{optionKind(c), s.restoreText(list, v, c), s.restoreCommand(list, v, c)})
+		options = append(options, newOption(optionKind(c), s.restoreText(list, v, c), s.restoreAction(list, v, c)))
 	}
 	if expected := v.Standby.Node != "" || v.Standby.Policy.Interval != 0; expected && !slices.ContainsFunc(offered, copies.Copy.FailsOver) {
 		text := "the first sync of the standby copy did not complete"
@@ -254,16 +259,16 @@ func (s Snapshot) describeCopy(c copies.Copy) string {
 	return fmt.Sprintf("%s on %s, which is %s", what, s.where(c), age)
 }
 
-// restoreCommand returns the command that replaces v with a copy. It leaves the data of other replicas alone.
-func (s Snapshot) restoreCommand(list copies.List, v swarm.KeptVolume, c copies.Copy) string {
-	command := "gitswarm volume restore " + s.shown(c.Volume) + " " + c.ID
+// restoreAction replaces v with a copy. It leaves the data of other replicas alone.
+func (s Snapshot) restoreAction(list copies.List, v swarm.KeptVolume, c copies.Copy) Action {
+	var node, replicas string
 	if len(list.Named(c.ID, "")) > 1 {
-		command += " --node " + s.nodeArgument(c.Node)
+		node = s.nodeArgument(c.Node)
 	}
 	if v.Slots != "" && c.Slots.Without(v.Slots) != "" {
-		command += " --replica " + string(v.Slots.Without(v.Slots.Without(c.Slots)))
+		replicas = string(v.Slots.Without(v.Slots.Without(c.Slots)))
 	}
-	return command
+	return restoreCopy(s.shown(c.Volume), c.ID, node, replicas)
 }
 
 // abandonOption offers to start empty. While a move has left a copy, the command would go back to that instead.
@@ -271,15 +276,15 @@ func (s Snapshot) abandonOption(list copies.List, v swarm.KeptVolume) Option {
 	if old, ok := leftByMove(list, v); ok {
 		text := "Starting with an EMPTY volume is not possible while " + s.Hostname(old.Node) + " has the copy that a move left"
 		if !old.Reachable {
-			return Option{"release", text + "; start that node, or remove it for good", "gitswarm node inspect " + s.nodeArgument(old.Node)}
+			return newOption("release", text+"; start that node, or remove it for good", inspectNode(s.nodeArgument(old.Node)))
 		}
 		return Option{Kind: "release", Text: text}
 	}
 	_, users := s.usersOf(v.ID)
 	if s.hasPeers(v) && slices.ContainsFunc(users, func(service swarm.Service) bool { return service.Quorum != "" }) {
-		return Option{"release", "Start the member with an EMPTY volume, if it can get its data from the others", s.abandonCommand(v)}
+		return newOption("release", "Start the member with an EMPTY volume, if it can get its data from the others", commandOnly(s.abandonCommand(v)))
 	}
-	return Option{"release", "As a last resort, start with an EMPTY volume", s.abandonCommand(v)}
+	return newOption("release", "As a last resort, start with an EMPTY volume", commandOnly(s.abandonCommand(v)))
 }
 
 func (s Snapshot) abandonCommand(v swarm.KeptVolume) string {
@@ -303,7 +308,7 @@ func (s Snapshot) FailoverWarnings(volumes []swarm.VolumeID, taken time.Time) (w
 		best, ok := alternatives(list, standby.Record).Usable().Newest()
 		if ok && best.Kind != copies.Standby && best.Taken.After(taken) {
 			warnings = append(warnings, fmt.Sprintf("volume %s has data that is newer than the standby copy: %s. To lose fewer writes, run `%s` instead",
-				s.shown(id), s.describeCopy(best), s.restoreCommand(list, standby.Record, best)))
+				s.shown(id), s.describeCopy(best), s.restoreAction(list, standby.Record, best).command))
 		}
 	}
 	return warnings
@@ -316,5 +321,5 @@ func (s Snapshot) RestoreHint(v swarm.KeptVolume) string {
 	if !ok {
 		return ""
 	}
-	return fmt.Sprintf("to restore %s, run `%s`", s.describeCopy(best), s.restoreCommand(list, v, best))
+	return fmt.Sprintf("to restore %s, run `%s`", s.describeCopy(best), s.restoreAction(list, v, best).command)
 }

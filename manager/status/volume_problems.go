@@ -19,8 +19,7 @@ func (s Snapshot) volumeProblems() []Problem {
 		if view := s.VolumeOf(volume); len(view.Services) > 0 {
 			problem := Problem{Code: codeVolumeFaulty, Stack: swarm.ServiceID(view.Services[0]).Stack(), Node: view.Hostname, Subject: view.ID}
 			problem.origin = &origin{reason: "volume_" + string(volume.Fault), services: s.references().Services(volume.ID)}
-			problem.Action = inspectVolume(view.ID) // the volume's page offers every option
-			problem.Text, problem.Action.command, problem.Advice = s.volumeRemedy(volume)
+			problem.Text, problem.Action, problem.Advice = s.volumeRemedy(volume)
 			problem.Text = "on " + view.Hostname + " " + volume.Fault.Describe() + ". " + problem.Text
 			found = append(found, problem)
 		}
@@ -30,24 +29,24 @@ func (s Snapshot) volumeProblems() []Problem {
 
 // volumeRemedy returns the recovery options for a faulty volume and a suggested command that
 // deletes no data.
-func (s Snapshot) volumeRemedy(volume swarm.KeptVolume) (text, command string, advice *Advice) {
+func (s Snapshot) volumeRemedy(volume swarm.KeptVolume) (text string, next Action, advice *Advice) {
 	disk, exists := s.volumeReport(volume.Node).Find(volume.ID)
 	wait := Option{Kind: "wait", Text: "Put its directory back (is a disk not mounted?): no data is lost"}
-	text, command = "Put its directory back (is a disk not mounted?). There is no other usable copy", "gitswarm volume inspect "+s.shown(volume.ID)
+	text, next = "Put its directory back (is a disk not mounted?). There is no other usable copy", inspectVolume(s.shown(volume.ID))
 	list := s.copiesOf(volume.ID)
 	if best, ok := alternatives(list, volume).Usable().Newest(); ok {
-		text, command = "Put its directory back or restore "+best.Describe(), s.restoreCommand(list, volume, best)
+		text, next = "Put its directory back or restore "+best.Describe(), s.restoreAction(list, volume, best)
 	}
 	if to := s.node(disk.MovedTo); to.ID != "" && to.State != swarm.NodeReady {
-		wait = Option{"wait", "Start " + s.Hostname(to.ID) + ", which has the newer data", "gitswarm node inspect " + s.nodeArgument(to.ID)}
-		text, command = wait.Text, wait.Command
+		wait = newOption("wait", "Start "+s.Hostname(to.ID)+", which has the newer data", inspectNode(s.nodeArgument(to.ID)))
+		text, next = wait.Text, wait.Action
 	}
 	options := append([]Option{wait}, s.recoveryOptions(volume)...)
 	if exists && len(list.Named(string(copies.Found), volume.Node)) == 0 { // files without an identity are not a known copy
 		adopt := "gitswarm volume adopt " + s.shown(volume.ID) + " --node " + s.nodeArgument(volume.Node)
-		options = slices.Insert(options, len(options)-1, Option{"adopt", "Use the files that are there now, as they are", adopt})
+		options = slices.Insert(options, len(options)-1, newOption("adopt", "Use the files that are there now, as they are", commandOnly(adopt)))
 	}
-	return text, command, &Advice{options}
+	return text, next, &Advice{options}
 }
 
 func (s Snapshot) volumeReport(id swarm.NodeID) *swarm.VolumeReport {

@@ -33,5 +33,6 @@ func TestLostVolumeShowsItsCopyAndTheWaysOut(t *testing.T) {
 	v.do(chromedp.Navigate(v.url + "/#/volumes/shop/data"))
 	v.waitFor("[aria-labelledby=copies] tbody tr:nth-child(2) th", "standby")
 	v.waitText("unreachable")
+	v.waitFor(`.lost a[href^="#/machines/"]`, "View node")
 	v.checkAccessibility("the volume's page")
 }

@@ -73,12 +73,10 @@ function Summary({ volume }) {
 
 // Recovery lists the options of `gitswarm status`. Starting with an empty volume deliberately has no button.
 function Recovery({ volume, problem }) {
-  const action = ({ kind, command }) => {
-    const argument = (before) => new RegExp(` ${before} ([^\\s-]\\S*)`).exec(command)?.[1];
-    const id = argument("restore \\S+");
-    if (kind === "wait") return html`<a href=${linkTo("machines", argument("inspect"))}>View node</a>`;
+  const action = ({ kind, command, action: next }) => {
+    if (next?.kind === "view-node") return html`<a href=${linkTo("machines", next.target)}>View node</a>`;
     if (kind === "failover" && canOperate()) return html`<${FailOver} volume=${volume} lost />`;
-    if (id && canOperate()) return html`<${Restore} volume=${volume} id=${id} node=${argument("--node")} replicas=${argument("--replica")} />`;
+    if (next?.kind === "restore" && canOperate()) return html`<${Restore} volume=${volume} id=${next.copy} node=${next.node} replicas=${next.replicas} />`;
     return html`<${Command} text=${command} />`;
   };
   return html`<section class="card lost" aria-label="Recovery of ${volume.id}: ${problem.text}">
