@@ -222,7 +222,7 @@ func TestWithoutAQuorumStatusSaysWhoIsMissingAndWhatToDo(t *testing.T) {
 				t.Errorf("%q does not say %q", lost.Text, want)
 			}
 		}
-		if !strings.Contains(lost.Remedy, "docs/guides/disaster-recovery.md") {
+		if !strings.Contains(lost.Remedy, "gitswarm init --force-new-cluster") {
 			t.Errorf("remedy %q", lost.Remedy)
 		}
 

@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/closedroute"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -46,7 +47,7 @@ func closedRoutes(service swarm.ServiceID, names []string, reason string) Proble
 // that service's own routes uses. It reads only s.Endpoints.
 func (s Snapshot) ClosedReason(owner swarm.ServiceID, route swarm.Route) string {
 	if route.Closed != "" {
-		return route.Closed
+		return closedroute.Explain(route.Closed)
 	}
 	for _, step := range route.Steps {
 		if step.Ask == nil {

@@ -82,7 +82,7 @@ func (s Snapshot) crashLoopProblem(id swarm.ServiceID, tasks []swarm.Task) (Prob
 	}
 	first, last := worst[0], worst[len(worst)-1]
 	return Problem{
-		Code: codeCrashLoop, Subject: string(id), Service: id, Since: first.Status.Since, Command: "gitswarm logs " + string(id),
+		Code: codeCrashLoop, Subject: string(id), Service: id, Since: first.Status.Since, Action: logs(id),
 		Text: fmt.Sprintf("keeps crashing (%d times in %s): %s %s", len(worst), s.age(first.Status.Since), s.nameOf(last), shortMessage(last)),
 	}, true
 }

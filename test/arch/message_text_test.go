@@ -20,6 +20,7 @@ var textReaders = map[string][]string{
 	"releases have stored or sent nothing but the text": {
 		"internal/approval/legacy.go", "internal/crash/report.go:List", "internal/migrate/cutover/cause.go:legacyCause",
 		"manager/api/environments.go:legacyEventNames", "swarm/rollout.go:IsManual", "internal/pulllimit/",
+		"internal/closedroute/",
 	},
 	"the text is data: a log line, a comment, a crash to deduplicate, a file in /proc or a command": {
 		"internal/cli/stack/logs_older.go", "manager/forge/comments.go",
