@@ -37,19 +37,27 @@ export function follow(path, query, onBatch, onError) {
   };
 }
 
-const overlap = 10_000; // lines from different nodes can arrive out of order
+const overlap = 60_000; // a node's lines can be late by as long as it takes to report it as unreachable
 
 // logCursor tracks the read position in a log. query returns the parameters to resume from it, limited to
-// maxTail lines per replica, and isNew filters out duplicates.
+// maxTail lines per replica, and isNew filters out duplicates and notices.
 export function logCursor(initialTail, maxTail) {
   const positions = new Map(); // per task and stream: the latest timestamp (monotonic) and the lines that share it
-  let resumedFrom = new Map(), newest = 0;
+  let resumedFrom = new Map(), newest = 0, since = 0;
+  let incomplete = false; // the response lacks a node, whose lines since then may still come
   return {
     query() {
       resumedFrom = structuredClone(positions);
-      return newest ? { since: new Date(newest - overlap).toISOString(), tail: maxTail } : { tail: initialTail };
+      if (newest && !(incomplete && since)) since = newest - overlap;
+      incomplete = false;
+      return since ? { since: new Date(since).toISOString(), tail: maxTail } : { tail: initialTail };
     },
     isNew(line) {
+      if (line.notice === "unreachable" && !incomplete) {
+        incomplete = true;
+        since ||= newest && newest - overlap;
+      }
+      if (line.notice) return false;
       const from = `${line.task} ${line.stderr}`, at = sortableTime(line.at), known = resumedFrom.get(from), last = positions.get(from);
       if (known && (at < known.at || at === known.at && known.texts.has(line.text))) return false;
       if (last?.at === at) last.texts.add(line.text);

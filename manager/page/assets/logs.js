@@ -100,7 +100,7 @@ function useLog({ target, revision, search, since, until }, live, paused) {
     const query = { target, revision, grep, since: sinceTime(since), until };
     const cursor = logCursor(tailFor({ search, since, until }), maxBuffered);
     const receive = (batch) => {
-      const fresh = batch.filter((line) => !line.notice && cursor.isNew(line)).map(parseLine);
+      const fresh = batch.filter((line) => cursor.isNew(line)).map(parseLine);
       const add = (previous) => [...previous, ...fresh].slice(-maxBuffered);
       if (pausedRef.current) setWaiting(add);
       else setLines(add);
