@@ -39,7 +39,7 @@ func nodeDrainCommand(a *cli.App) *cobra.Command {
 			"Before it drains the node, the command lists the volumes that move and the replicas that will be stopped.\n" +
 			"It also lists replicas that write to bind mounts, because their data stays on the node. On a terminal,\n" +
 			"the command then prompts for confirmation; otherwise it only prints a warning.",
-		Example: "  gitswarm node drain w2 --wait && ssh w2 reboot\n  gitswarm node activate w2",
+		Example: "  gitswarm node drain w2 --wait\n  gitswarm node activate w2",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			body, query := map[string]any{"availability": swarm.NodeDrained}, url.Values{}
 			if len(args) > 1 {
