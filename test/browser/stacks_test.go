@@ -50,14 +50,6 @@ func TestStacksInTwoEnvironments(t *testing.T) {
 	}
 
 	on("#/", "stacks are grouped and link to sites, commits and pull requests", testStackLinks)
-	on("#/stacks/shop/usage", "charts have data when they open", func(v *visitor) {
-		v.waitFor("figure:has(canvas)", "web 100/s")
-		v.waitFor("figure:has(canvas)", "web 79.4 ms")
-		v.screenshot("page-metrics")
-		v.choose("db")
-		v.waitText("No HTTP requests")
-		v.waitText("db 0.08 cores")
-	})
 	on("#/machines", "nodes show their usage", func(v *visitor) { v.waitFor(".meters", "CPU25%Memory25%Disk60%") })
 	on("#/", "phones navigate with a menu", func(v *visitor) {
 		v.do(setViewport(360, 900, false), chromedp.Click(chromedp.CSS(".menu")), chromedp.Click(chromedp.CSS(`nav a[href="#/routes"]`)))

@@ -1,21 +1,17 @@
-// @ts-nocheck
 // The list of nodes, and the page of one node with its usage and its tasks as in `gitswarm node ps`.
 import { html, ErrorMessage, StatusBadge } from "./view.js";
 import { live } from "./live.js";
 import { ago } from "./time.js";
 import { ActionButton } from "./act.js";
 import { activate, drain, pause } from "./cluster-actions.js";
-import { usePolling, useQuery } from "./answer.js";
+import { useQuery } from "./answer.js";
 import { Problems, selectProblems } from "./problems.js";
 import { Tasks } from "./tasks.js";
 import { Outage } from "./outage.js";
 import { Nodes } from "./machines.js";
-import { bytes } from "./bytes.js";
-import { binarySteps } from "./chart.js";
-import { percent } from "./meters.js";
-import { Charts } from "./usage.js";
+import { NodeUsage } from "./node-usage.js";
 
-// Older clusters send only the subject.
+/** @param {API.Problem} problem Older clusters send only its subject. */
 const nodeOf = ({ node, kind, subject }) => node ?? (kind === "NODE" && subject);
 
 export const NodesPage = () => html`
@@ -23,7 +19,8 @@ export const NodesPage = () => html`
   <${Problems} problems=${selectProblems(nodeOf)} />
   <section><h2 class="unseen">Usage and tasks</h2><${Nodes} meters /></section>`;
 
-export function NodePage({ names: [name] }) {
+/** @param {{ names: string[] }} props */
+export function NodePage({ names: [name, argument] }) {
   const node = [...live.nodes.values()].find((item) => item.hostname === name || item.id === name);
   const [tasks, problem] = useQuery("v1/tasks", { node: name }, live.tasks.get(name));
   const problems = selectProblems((item) => node && nodeOf(item) === node.hostname);
@@ -43,17 +40,9 @@ export function NodePage({ names: [name] }) {
     <div class="line tools">
       ${(node.availability === "active" ? [pause(name), drain(name)] : [activate(name)]).map((action) => html`<${ActionButton} key=${action.name} showCommand action=${action} />`)}
     </div>`}
-    ${node && node.state !== "down" && html`<${NodeUsage} node=${node} /><${Outage} key=${node.id} node=${node} />`}
+    ${node && html`<${NodeUsage} node=${node} argument=${argument} />`}
+    ${node && node.state !== "down" && html`<${Outage} key=${node.id} node=${node} />`}
     <section aria-labelledby="tasks"><h2 id="tasks">Tasks</h2>
       ${problem ? html`<${ErrorMessage} problem=${problem} />` : html`<${Tasks} tasks=${tasks} />`}
     </section>`;
-}
-
-function NodeUsage({ node }) {
-  const [usage, problem] = usePolling(`v1/usage?node=${encodeURIComponent(node.id)}`, 15);
-  if (!usage) return problem && html`<${ErrorMessage} problem=${problem} />`;
-  const points = usage.nodes[node.id], last = points.at(-1);
-  const size = (name, field, top) => ({ name: `${name} (${bytes(top)})`, field, top, steps: binarySteps, format: bytes });
-  const metrics = [{ name: "CPU", field: "cpu", top: 1, format: percent }, size("Memory", "memory", last?.memoryTotal), size("Disk", "disk", last?.diskTotal)];
-  return html`<${Charts} metrics=${metrics} lines=${last ? [{ name: "used", color: 0, points }] : []} empty="No usage data from this node." />`;
 }

@@ -21,7 +21,7 @@ export const pages = [
   { path: /^terminal(?:\/(.+))?$/, at: "terminal", link: "Terminal", group: "Operate", load: () => import("./terminal.js"), component: "TerminalPage", style, role: "operator" },
 
   { path: /^machines$/, at: "machines", link: "Nodes", group: "Cluster", load: () => import("./machine.js"), component: "NodesPage" },
-  { path: /^machines\/([^/]+)$/, parent: "Nodes", load: () => import("./machine.js"), component: "NodePage" },
+  { path: /^machines\/([^/]+)(?:\/(.+))?$/, parent: "Nodes", load: () => import("./machine.js"), component: "NodePage" },
   { path: /^sources$/, at: "sources", link: "Sources", group: "Cluster", load: () => import("./sources.js"), component: "SourcesPage", style },
   { path: /^events$/, at: "events", link: "Events", group: "Cluster", load: () => import("./events.js"), component: "EventsPage", style },
 ];

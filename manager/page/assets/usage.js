@@ -1,46 +1,58 @@
-// @ts-nocheck
-// The Metrics tab: the HTTP requests and resource usage of each service.
+// The Metrics tab: the HTTP requests and resource usage of each service, for up to 30 days.
+import { useMemo } from "preact/hooks";
 import { html, ErrorMessage } from "./view.js";
-import { usePolling } from "./answer.js";
-import { bytes } from "./bytes.js";
-import { binarySteps, Chart } from "./chart.js";
+import { useQuery } from "./answer.js";
+import { logsPath } from "./paths.js";
+import { Charts } from "./chart.js";
+import { MarkerKey, markersOf, Regressions, Timeline } from "./markers.js";
+import { httpMetrics, resourceMetrics } from "./metrics.js";
+import { RequestPaths } from "./request-paths.js";
+import { metricsLink, parseSelection, RangePicker, useTimes } from "./time-range.js";
+import { OlderLeader, Unavailable } from "./unavailable.js";
 
-const round = (value) => Number(value.toFixed(value < 1 ? 3 : 1));
-const rate = { top: 1, format: (value) => `${round(value)}/s` };
-const bandwidth = { top: 1024, steps: binarySteps, format: (value) => `${bytes(value)}/s` };
-const httpMetrics = [
-  { name: "Requests", field: "requests", ...rate },
-  { name: "Errors (5xx)", field: "errors", ...rate },
-  { name: "Latency (95th percentile)", field: "latency", top: 0.01, sparse: true, format: (value) => (value < 1 ? `${round(value * 1000)} ms` : `${round(value)} s`) },
-];
-const resourceMetrics = [
-  { name: "CPU", field: "cpu", top: 0.04, format: (value) => `${round(value)} cores` },
-  { name: "Memory", field: "memory", top: 2 ** 20, steps: binarySteps, format: bytes },
-  { name: "Network received", field: "received", ...bandwidth },
-  { name: "Network sent", field: "sent", ...bandwidth },
-];
+/** @param {{ stack: API.Stack, argument?: string }} props */
+export function Usage({ stack, argument }) {
+  const selection = parseSelection(argument), { service } = selection, { times, changed } = useTimes(selection);
+  const [usage, problem] = useQuery(`v1/stacks/${encodeURIComponent(stack.name)}/usage`, times, changed);
+  const range = usage?.range;
+  const markers = useMemo(() => (range ? markersOf(range, service) : []), [range, service]);
+  /** @type {import("./time-range.js").LinkTo} */
+  const linkTo = (other) => metricsLink(stack.name, { ...other, service });
 
-export function Usage({ stack, argument: selected = "" }) {
-  const path = `stacks/${encodeURIComponent(stack.name)}/usage`;
-  const [usage, problem] = usePolling(`v1/${path}`, 15);
-  if (problem) return html`<${ErrorMessage} problem=${problem} />`;
-  if (!usage) return html`<p class="muted">Loading…</p>`;
-  const isCronJob = (name) => stack.services.some((service) => service.starts && service.id === `${stack.name}/${name}`); // runs are not sampled
-  const all = Object.entries(usage.services).filter(([name]) => !isCronJob(name)).map(([name, points], color) => ({ name, points, color }));
-  const lines = all.filter((line) => line.points.length && (!selected || line.name === selected));
+  // Services that have been removed come last, so that the others keep their color in every range.
+  const series = new Map(Object.entries(usage?.services ?? {}));
+  const names = [...new Set([...(stack.services ?? []).map(({ id }) => id.split("/")[1]), ...series.keys(), service])].filter(Boolean);
+  const lines = names
+    .map((name, color) => ({ name, color, points: series.get(name) ?? [], total: range?.totals[name] }))
+    .filter((line) => line.points.length && (!service || line.name === service));
   const served = lines.filter((line) => line.points.some((point) => point.requests));
-  const select = ({ target: { value } }) => { location.hash = `#/${path}${value && `/${value}`}`; };
-  return html`<section aria-label="Metrics">
+  const select = (/** @type {{ target: HTMLSelectElement }} */ { target }) => {
+    location.hash = metricsLink(stack.name, { ...selection, service: target.value });
+  };
+  const frame = { range, markers, linkTo };
+  return html`<section class="metrics" aria-label="Metrics">
     <div class="line tools">
-      <label>Service <select value=${selected} onChange=${select}><option value="">all</option>${all.map(({ name }) => html`<option value=${name}>${name}</option>`)}</select></label>
-      <span class="muted">Up to 30 minutes, summed over all replicas</span>
-      ${usage.missing > 0 && html`<span class="wait">No data from ${usage.missing} ${usage.missing > 1 ? "nodes" : "node"}</span>`}
+      <label>Service <select value=${service} onChange=${select}>
+        <option value="">all</option>${names.map((name) => html`<option value=${name}>${name}</option>`)}
+      </select></label>
+      <${RangePicker} range=${selection} times=${times} linkTo=${linkTo} />
+      <a class="action" href="#/${logsPath(`${stack.name}/${service}`, times)}">Logs of this range</a>
+      ${served.length > 0 && html`<button onClick=${() => document.getElementById("paths")?.focus()}>Slow and failing paths</button>`}
     </div>
-    <${Charts} metrics=${httpMetrics} lines=${served} empty="No HTTP requests through the reverse proxy in this period." />
-    <${Charts} metrics=${resourceMetrics} lines=${lines} empty="No samples yet. Nodes take one every 15 seconds." />
+    ${problem && html`<${ErrorMessage} problem=${problem} />`}
+    ${!usage && !problem && html`<p class="muted">Loading…</p>`}
+    ${usage && !range && html`<${OlderLeader} />`}
+    ${range && html`
+      <${Unavailable} nodes=${range.unavailable} />
+      <${Regressions} markers=${markers} />
+      ${lines.length ? html`
+        <p class="line key muted"><${MarkerKey} markers=${markers} /><span>Drag over a chart to zoom in.</span></p>
+        ${served.length
+          ? html`<${Charts} metrics=${httpMetrics} lines=${served} frame=${frame} />`
+          : html`<p class="empty">No HTTP requests through the reverse proxy in this range.</p>`}
+        <${Charts} metrics=${resourceMetrics} lines=${lines} frame=${frame} />`
+      : html`<p class="empty">No samples in this range. Nodes take one every 15 seconds, and keep them for 30 days.</p>`}
+      ${served.length > 0 && html`<${RequestPaths} stack=${stack.name} query=${{ ...times, service }} changed=${changed} />`}
+      <${Timeline} markers=${markers} step=${range.step} linkTo=${linkTo} />`}
   </section>`;
 }
-
-export const Charts = ({ metrics, lines, empty }) => (lines.length
-  ? html`<div class="usage of-${metrics.length}">${metrics.map((metric) => html`<${Chart} key=${metric.name} metric=${metric} lines=${lines} />`)}</div>`
-  : html`<p class="empty">${empty}</p>`);
