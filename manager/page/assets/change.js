@@ -3,9 +3,12 @@ import { html, ErrorMessage, StatusBadge } from "./view.js";
 import { formatDateTime } from "./time.js";
 import { live } from "./live.js";
 import { usePolling } from "./answer.js";
+import { Comparison } from "./comparison.js";
 import { Entry } from "./history.js";
 import { Commit } from "./links.js";
 import { linkTo, ListPage } from "./list-page.js";
+
+const eagerComparisons = 5; // a change can have hundreds of stacks
 
 /** @param {{ names: string[] }} props */
 export function ChangePage({ names: [id] }) {
@@ -28,11 +31,12 @@ function Details({ change }) {
     </dl>
     ${change.refusal && html`<p class="bad">${change.refusal}</p>`}
     ${!change.stacks?.length && html`<p class="muted">No stack was changed.</p>`}
-    ${change.stacks?.map((entry) => {
+    ${change.stacks?.map((entry, i) => {
       const name = entry.stack, stack = live.stacks.get(name);
       return html`<section key=${name}>
         <h2>${stack ? html`<a href=${linkTo("stacks", name)}>${name}</a>` : name}</h2>
         <ol class="history"><${Entry} stack=${stack ?? { name, source }} entry=${entry} /></ol>
+        ${stack && !entry.removes && html`<${Comparison} stack=${name} change=${entry.change} outcome=${entry.outcome} eager=${i < eagerComparisons} />`}
       </section>`;
     })}`;
 }
