@@ -23,21 +23,25 @@ const HostName = "host-name"
 // The others argument lists the endpoints of all services. The hides function reports whether a
 // route shadows a narrower route.
 func Hosts(id swarm.ServiceID, routes, previous []swarm.Route, others []swarm.Endpoint, grants []swarm.Grant, hides func(route, narrower swarm.Route) bool) ([]swarm.Route, error) {
+	holderOf := func(host string) swarm.ServiceID {
+		if hasHost(previous, host) || granted(grants, id, host) {
+			return ""
+		}
+		for _, e := range others {
+			if e.Service.Stack() != id.Stack() && hasHost(e.Routes, host) && !granted(grants, e.Service, host) {
+				return e.Service
+			}
+		}
+		return ""
+	}
 	routes = slices.Clone(routes)
 	for i := range routes {
 		route := &routes[i]
 		route.Shared = route.Rule.AnyHost() && granted(grants, id, "")
 		for _, host := range route.Rule.Hosts() {
-			if hasHost(previous, host) || granted(grants, id, host) {
-				continue
-			}
-			holder := slices.IndexFunc(others, func(e swarm.Endpoint) bool {
-				return e.Service.Stack() != id.Stack() && hasHost(e.Routes, host) && !granted(grants, e.Service, host)
-			})
-			if holder >= 0 {
-				grant := swarm.Grant{Stack: id.Stack(), Service: id.Name(), Rule: HostName, Value: host}
+			if holder := holderOf(host); holder != "" {
 				return routes, fmt.Errorf("route %s: host %s belongs to %s; use a different host name, or allow sharing it with `%s`",
-					route.Name, host, others[holder].Service, grant.Command())
+					route.Name, host, holder, sharingCommand(id, routes, holderOf))
 			}
 		}
 		if slices.ContainsFunc(previous, func(r swarm.Route) bool { return r.Labels == route.Labels && reflect.DeepEqual(r.Rule, route.Rule) }) {
@@ -49,6 +53,21 @@ func Hosts(id swarm.ServiceID, routes, previous []swarm.Route, others []swarm.En
 		}
 	}
 	return routes, nil
+}
+
+// sharingCommand returns one command that grants a service all of its host names that other stacks hold.
+func sharingCommand(id swarm.ServiceID, routes []swarm.Route, holderOf func(host string) swarm.ServiceID) string {
+	var grants []string
+	seen := map[string]bool{}
+	for _, route := range routes {
+		for _, host := range route.Rule.Hosts() {
+			if !seen[host] && holderOf(host) != "" {
+				grants = append(grants, swarm.Grant{Stack: id.Stack(), Service: id.Name(), Rule: HostName, Value: host}.Arguments())
+			}
+			seen[host] = true
+		}
+	}
+	return "gitswarm policy grant " + strings.Join(grants, " + ")
 }
 
 // findShadowed looks for a route of another stack that shadows the given route or is shadowed by

@@ -16,6 +16,16 @@ func routesFor(host string) []swarm.Route {
 	return []swarm.Route{{Name: "web", Rule: swarm.RouteRule{Match: swarm.MatchHost, Values: []string{host}}}}
 }
 
+func TestOneCommandSharesAllHostNamesOfAService(t *testing.T) {
+	taken := append(routesFor("a.test"), routesFor("b.test")...)
+	others := []swarm.Endpoint{{Service: "blog/web", Routes: taken}}
+	_, err := claims.Hosts("shop/web", append(routesFor("free.test"), taken...), nil, others, nil, overlap.Hides)
+	const want = "`gitswarm policy grant shop/web host-name a.test + shop/web host-name b.test`"
+	if err == nil || !strings.HasSuffix(err.Error(), want) {
+		t.Errorf("got %v, want %s", err, want)
+	}
+}
+
 // Only a grant in the cluster's configuration lets stacks share a host name.
 func TestHostNameBelongsToOneStack(t *testing.T) {
 	others := []swarm.Endpoint{
