@@ -64,7 +64,9 @@ func (m *Manager) Configure(ctx context.Context, change control.Change, by strin
 	}
 	if grant := cmp.Or(change.Grant, change.Revoke); err == nil && grant != nil {
 		if record, _ := m.store.View().Stack(grant.Stack); record.Source != "" {
-			err = m.watches.Retry(ctx, record.Source)
+			if err = m.watches.Retry(ctx, record.Source); err == nil && change.Grant != nil {
+				m.awaitRegrant(ctx, grant.Stack)
+			}
 		}
 	}
 	return unlockKey, err

@@ -1,10 +1,12 @@
 package manager
 
 import (
+	"context"
 	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/policy"
@@ -25,6 +27,20 @@ func grantsDigest(view *store.View, stack swarm.StackName) swarm.Digest {
 		return ""
 	}
 	return swarm.Digest(fmt.Sprintf("sha256:%x", sha256.Sum256(text)))
+}
+
+const regrantPatience = 5 * time.Second
+
+// awaitRegrant gives a stack that policy has refused a moment to be judged with its new grants. Otherwise a
+// `status --wait` right after `policy grant` would report the refusal that the grant has lifted.
+func (m *Manager) awaitRegrant(ctx context.Context, name swarm.StackName) {
+	ctx, cancel := context.WithTimeout(ctx, regrantPatience)
+	defer cancel()
+	_ = m.awaitView(ctx, func(view *store.View) bool { // the grant is stored either way
+		record, _ := view.Stack(name)
+		refused := record.Problem != nil && record.Problem.Kind == swarm.ProblemPolicy && record.Applied == nil
+		return !refused || record.Inputs.Grants == grantsDigest(view, name)
+	})
 }
 
 // regranted reports whether an admin has changed the stack's grants since it was last checked.
