@@ -17,7 +17,7 @@ import (
 
 // Findings that a user can fix without editing the Compose file.
 var (
-	unsetVariable = regexp.MustCompile(`(?:variable|is not in git, so) (\w+)(?: is|, .* are) not set`)
+	unsetVariable = regexp.MustCompile(`(?:variable|is not in git, so) (\w+)(?: is|, .* are) not set|have no default; .*?(\w+)=`)
 	missingFile   = regexp.MustCompile(`^(\S+) does not exist in the repository`)
 	onlyBuilt     = regexp.MustCompile(`^services\.([^.]+)\.(image$|build\.)`)
 	emptyDir      = regexp.MustCompile(`^(\S+) has no content in git, so it becomes volume (\S+) of this stack`)
@@ -37,7 +37,8 @@ func (f *realFile) fixFindings(findings []swarm.Finding) (fixed bool) {
 				before, _ := os.ReadFile(filepath.Join(f.repo.Work, env)) // the file may not exist
 				files[env] = string(before)
 			}
-			files[env] += variable[1] + "=" + sampleValue(variable[1]) + "\n"
+			name := variable[1] + variable[2]
+			files[env] += name + "=" + sampleValue(name) + "\n"
 		} else if missing := missingFile.FindStringSubmatch(finding.Text); missing != nil && !onlyBuilt.MatchString(finding.Rule) {
 			files[missing[1]] = sampleContent(missing[1])
 		} else if service := onlyBuilt.FindStringSubmatch(finding.Rule); service != nil && (f.overrides[service[1]] == "" || files[path.Join(f.dir(), override)] != "") {
