@@ -32,6 +32,10 @@ func warnOfEnvFiles(ctx context.Context, a *cli.App, plan control.Plan, omitted 
 	if len(omitted) > 0 && a.Get(ctx, "/v1/variables", nil, &stored) != nil {
 		return // the caller's role may not list variables, and then it cannot store them either
 	}
+	writeEnvWarnings(a.Stderr, plan, omitted, stored)
+}
+
+func writeEnvWarnings(w io.Writer, plan control.Plan, omitted []envFile, stored []control.Variable) {
 	for _, file := range omitted {
 		name := "STACK"
 		for _, stack := range plan.Stacks {
@@ -43,7 +47,7 @@ func warnOfEnvFiles(ctx context.Context, a *cli.App, plan control.Plan, omitted 
 			return !v.Preview && !v.Generated && (v.Stack == name || name == "STACK")
 		}
 		if !slices.ContainsFunc(stored, isStored) {
-			fmt.Fprintf(a.Stderr, "warning: git ignores %s, so the plan does not use it; store its variables with `gitswarm var import %s %[1]s`\n",
+			fmt.Fprintf(w, "warning: git ignores %s, so the plan does not use it; store its variables with `gitswarm var import %s %[1]s`\n",
 				file.shown, name)
 		}
 	}
