@@ -336,7 +336,7 @@ test-page-short: ## the web UI of a fake cluster in Chromium
 .PHONY: test-page
 test-page: ## the web UI in Chromium, with OIDC login and manager failover (needs root; about 5 minutes; SCREENSHOTS=docs/images updates the screenshots)
 	@scripts/setup --browser
-	gitea=$$(scripts/gitea) && PATH="$$gitea:$$PATH" AXE="$$(scripts/axe)" SCREENSHOTS='$(if $(SCREENSHOTS),$(abspath $(SCREENSHOTS)))' go test -tags browser -count=1 -v ./test/browser
+	gitea=$$(scripts/gitea) && PATH="$$gitea:$$PATH" AXE="$$(scripts/axe)" SCREENSHOTS='$(if $(SCREENSHOTS),$(abspath $(SCREENSHOTS)))' go test -tags browser -count=1 -v ./test/browser -download
 
 .PHONY: test-upgrade-short
 test-upgrade-short: setup ## one upgrade from the last release

@@ -159,6 +159,17 @@ func (l *Lab) PushSoftware(ctx context.Context, names ...string) error {
 	return pushSoftware(ctx, l.Registry, remote.DefaultTransport, names...)
 }
 
+// DownloadSoftware caches the Debian packages of an image, so that PushSoftware needs no internet access for them.
+func DownloadSoftware(ctx context.Context, name string) error {
+	for _, program := range applicationImages() {
+		if program.name == name {
+			_, err := debianLayer(ctx, program.setup, program.packages...)
+			return err
+		}
+	}
+	return fmt.Errorf("download software: unknown image %q", name)
+}
+
 // pushSoftware pushes the named images, or those of the guestbook if names is empty. The image postgres18
 // has the directory layout of PostgreSQL 18, and the same programs as postgres. It and mariadb are pushed only by name.
 func pushSoftware(ctx context.Context, registry string, transport http.RoundTripper, names ...string) error {
