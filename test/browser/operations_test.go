@@ -84,7 +84,7 @@ func (l ledger) testVariable(t *testing.T) {
 	v.click("Apply 1 change")
 	l.awaitOutput(t, "none", "sh", "-c", `echo "$API_KEY"`)
 	l.run(t, "status", "ledger", "--wait")
-	if events := l.run(t, "events"); strings.Contains(events, "s3cret") || !strings.Contains(events, "change-variables by ida") {
+	if events := l.run(t, "events"); strings.Contains(events, "s3cret") || !strings.Contains(events, "change-variables set=API_KEY,REGION by ida") {
 		t.Errorf("events must name the user, but not the value:\n%s", events)
 	}
 }
