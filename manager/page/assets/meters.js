@@ -4,7 +4,7 @@ import { html, useEffect } from "./view.js";
 import { usePolling } from "./answer.js";
 import { bytes } from "./bytes.js";
 
-export const percent = (share) => `${Math.round(share * 100)}%`;
+const percent = (share) => `${Math.round(share * 100)}%`;
 
 // MeterSource polls the usage of all nodes, and passes their rendered meters, by node ID, to onChange.
 export function MeterSource({ onChange }) {
