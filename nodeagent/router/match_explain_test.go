@@ -13,7 +13,7 @@ func TestExplainReportsRouting(t *testing.T) {
 	h.table.Certificates = []Certificate{selfSignedCert(t, host)}
 	replica := startUpstream(t, respondWith("hello"))
 	h.addRoute(host, func(r *swarm.Route) { r.TLS = false }, replica)
-	h.addRoute("closed.org", func(r *swarm.Route) { r.Closed = "it is not understood" })
+	h.addRoute("closed.org", func(r *swarm.Route) { r.Closed = "for a reason" })
 	h.addRoute("to.org", func(r *swarm.Route) {
 		r.Steps = []swarm.RouteStep{{Auth: &swarm.AuthStep{Users: []string{"ana:$apr1$x$y"}}}, {Redirect: &swarm.RedirectStep{Scheme: "https"}}}
 	})
@@ -26,7 +26,7 @@ func TestExplainReportsRouting(t *testing.T) {
 		"https://" + host:           " http []",
 		"http://nowhere.org/":       "  []",
 		"http://c.org/admin%2Fx":    "c.org " + ambiguousPathReason + " []",
-		"https://CLOSED.org.:443/x": "closed.org it is not understood []",
+		"https://CLOSED.org.:443/x": "closed.org for a reason []",
 		"http://to.org/a?b":         "to.org https://to.org/a?b []",
 	} {
 		found := h.explain(url)
