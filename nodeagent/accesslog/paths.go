@@ -62,13 +62,17 @@ func (f *serviceLog) saveSummary() error {
 	return w.Close()
 }
 
-// observe counts the request in a line. It runs for every request, so it picks four fields instead of decoding JSON.
+// observe counts the request in a line. It runs for every request, so it picks a few fields instead of decoding JSON.
 func observe(paths pathstats.Table, line tasklog.Line) {
 	if line.Stderr {
 		return // a notice
 	}
 	status, statusErr := strconv.Atoi(string(field(line.Text, `"status":`, `,`)))
-	seconds, secondsErr := strconv.ParseFloat(string(field(line.Text, `"seconds":`, `}`)), 64)
+	latency := field(line.Text, `"opened":`, `,`) // a stream counts until its response began
+	if len(latency) == 0 {
+		latency = field(line.Text, `"seconds":`, `}`)
+	}
+	seconds, secondsErr := strconv.ParseFloat(string(latency), 64)
 	if statusErr == nil && secondsErr == nil {
 		took := time.Duration(seconds * float64(time.Second)).Round(time.Microsecond)
 		paths.Observe(field(line.Text, `"method":"`, `"`), field(line.Text, `"url":"`, `","`), status, took)

@@ -56,6 +56,15 @@ func TestPathsAreExactWhileTheLogHasTheRequests(t *testing.T) {
 	expectPaths(t, l, 4, 20)
 }
 
+func TestStreamIsNotASlowPath(t *testing.T) {
+	l := New(t.TempDir(), slog.New(slog.DiscardHandler))
+	text := `{"method":"GET","url":"https://shop.example.com/events","status":200,"opened":0.002000,"seconds":3600.000000}`
+	if err := l.add([]router.AccessRecord{{Service: "shop/web", At: night.UnixNano(), Text: []byte(text)}}, 0); err != nil {
+		t.Fatal(err)
+	}
+	expectPaths(t, l, 0, 1, pathstats.Path{Name: "GET /events", Requests: 1, Total: 2 * time.Millisecond, Max: 2 * time.Millisecond})
+}
+
 func TestPathsOutliveTheRequestsAndARestart(t *testing.T) {
 	dir := t.TempDir()
 	l := New(dir, slog.New(slog.DiscardHandler))

@@ -106,6 +106,9 @@ func (x *exchange) logEntry(elapsed time.Duration) []byte {
 	b = strconv.AppendInt(append(b, `","status":`...), int64(x.status), 10)
 	b = strconv.AppendInt(append(b, `,"received":`...), x.received, 10)
 	b = strconv.AppendInt(append(b, `,"sent":`...), x.sent, 10)
+	if !x.streamOpened.IsZero() { // only for the ranking of slow paths, so swarm.Exchange lacks it
+		b = strconv.AppendFloat(append(b, `,"opened":`...), x.streamOpened.Sub(x.start).Seconds(), 'f', 6, 64)
+	}
 	b = strconv.AppendFloat(append(b, `,"seconds":`...), elapsed.Seconds(), 'f', 6, 64)
 	return append(b, '}')
 }

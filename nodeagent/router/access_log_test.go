@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"strings"
 	"testing"
@@ -82,6 +83,45 @@ func TestDurationHistogramExcludesTunnels(t *testing.T) {
 	m := collectMetrics([]*route{r})[0]
 	if got, want := fmt.Sprint(m.Codes, m.Durations, m.Duration), "[0 1 1 0 0 2] [1 1 0 0 0 0 0 0 0 0 0 0 1] 1m0.003s"; got != want {
 		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestLifetimeOfAStreamIsNotLatency(t *testing.T) {
+	const lifetime = 20 * time.Millisecond
+	for contentType, isStream := range map[string]bool{
+		"Text/Event-Stream; charset=utf-8": true, "application/grpc+proto": true, "text/html": false,
+	} {
+		h, opened := newHarness(t), make(chan struct{})
+		h.table.Settings = &Settings{Access: true}
+		h.addRoute(host, nil, startTrackedUpstream(t, swarm.SchemeHTTP, func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", contentType)
+			w.(http.Flusher).Flush()
+			<-opened
+			time.Sleep(lifetime)
+		}).address)
+		req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+host, nil)
+		req.Close = true
+		conn, err := net.Dial("tcp", h.plain)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		if err = req.Write(conn); err == nil {
+			_, err = conn.Read(make([]byte, 1))
+		}
+		close(opened)
+		if _, rest := io.Copy(io.Discard, conn); err != nil || rest != nil {
+			t.Fatal(err, rest)
+		}
+		records, _ := h.accessLog.drain()
+		var logged struct{ Opened, Seconds float64 }
+		if err := json.Unmarshal(records[0].Text, &logged); err != nil {
+			t.Fatal(err)
+		}
+		latency := collectMetrics(h.current.Load().routes)[0].Duration.Seconds()
+		if leftOut := logged.Seconds-latency > lifetime.Seconds()/2; leftOut != isStream || (logged.Opened > 0) != isStream {
+			t.Errorf("%s: a latency of %f s for %s", contentType, latency, records[0].Text)
+		}
 	}
 }
 

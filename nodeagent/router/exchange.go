@@ -44,6 +44,8 @@ type exchange struct {
 	replica        *replica // replica handling the request; nil if there is none
 	sample         sample
 
+	streamOpened time.Time // when an open-ended response began; zero for all others
+
 	visitor *previewVisitor // nil unless the host belongs to a preview with a login
 }
 
@@ -96,6 +98,21 @@ func (resp *response) mayBlock() bool {
 	}
 	body, _ := resp.body.(*http1.Body)
 	return resp.source != nil && (body == nil || !body.HasBuffered())
+}
+
+// isOpenEnded reports whether the response may last as long as the client listens, like server-sent events. A gRPC
+// stream looks like a single call, whose head is sent together with its result.
+func (resp *response) isOpenEnded() bool {
+	if resp.Length >= 0 {
+		return false
+	}
+	contentType := resp.Fields.Get("Content-Type")
+	for _, prefix := range [...]string{"text/event-stream", "application/grpc", "multipart/x-mixed-replace"} {
+		if len(contentType) >= len(prefix) && http1.EqualFold(contentType[:len(prefix)], prefix) {
+			return true
+		}
+	}
+	return false
 }
 
 func (resp *response) finish(complete bool) {

@@ -3,6 +3,7 @@ package router
 import (
 	"errors"
 	"fmt"
+	"time"
 )
 
 // handle routes a request, runs the route's middleware, proxies the request and writes the
@@ -10,7 +11,9 @@ import (
 func (s *Server) handle(x *exchange) error {
 	defer x.releaseReplica()
 	resp := s.respond(x)
-	x.status = resp.Status
+	if x.status = resp.Status; resp.isOpenEnded() {
+		x.streamOpened = time.Now()
+	}
 	err := errClientClosed
 	if resp.Status != statusClientClosedRequest {
 		err = x.downstream.writeResponse(x, resp)

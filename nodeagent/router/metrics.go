@@ -28,6 +28,9 @@ type routeMetrics struct {
 
 func (c *routeMetrics) observe(x *exchange, elapsed time.Duration) {
 	c.codes[min(x.status/100, len(c.codes)-1)].Add(1)
+	if !x.streamOpened.IsZero() { // the client decides how long a stream lasts
+		elapsed = x.streamOpened.Sub(x.start)
+	}
 	if x.status != 101 { // a WebSocket's lifetime is not a measure of latency
 		i := 0
 		for i < len(durationBuckets) && elapsed > durationBuckets[i] {
