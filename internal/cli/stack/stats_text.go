@@ -96,7 +96,7 @@ func (s usageScreen) writeService(r *chart.UsageRange, points []usage.ServicePoi
 	draw := func(name string, format func(float64) string, value func(point) (float64, bool), note string) {
 		line := serviceLine(r, chartWidth, points, value)
 		if line.peak > 0 {
-			s.printf("%-9s %s  peak %s at %s%s\n", name, line, format(line.peak), s.time(line.peakAt), note)
+			s.writeLine(name, line, format(line.peak), line.peakAt, note)
 		}
 	}
 	if total.Memory != nil {
@@ -106,7 +106,7 @@ func (s usageScreen) writeService(r *chart.UsageRange, points []usage.ServicePoi
 			limit = ", limit " + bytesize.Text(total.MemoryLimit)
 		}
 		replica := serviceLine(r, chartWidth, points, func(p point) (float64, bool) { return float64(p.ReplicaPeak), p.Memory != nil })
-		s.printf("%-9s %s  peak %s at %s%s\n", "a replica", replica, bytesize.Text(total.ReplicaPeak), s.time(total.PeakAt), limit)
+		s.writeLine("a replica", replica, bytesize.Text(total.ReplicaPeak), total.PeakAt, limit)
 		draw("CPU", shareText, func(p point) (float64, bool) { return p.CPUPeak, p.CPU != nil }, ", average "+shareText(*total.CPU))
 	}
 	draw("throttled", shareText, func(p point) (float64, bool) { return p.Throttled, p.CPU != nil }, "")
@@ -118,6 +118,10 @@ func (s usageScreen) writeService(r *chart.UsageRange, points []usage.ServicePoi
 	draw("errors", shareText, failedShare, ", overall "+orDash(shareText)(failedShare(total)))
 	draw("p95", secondsText, func(p point) (float64, bool) { return p.Latency, p.Latency > 0 }, ", overall "+secondsText(total.Latency))
 	s.writeMarkers(r)
+}
+
+func (s usageScreen) writeLine(name string, line *sparkline, peak string, at time.Time, note string) {
+	s.printf("%-9s %s  peak %s at %s%s\n", name, line, peak, s.time(at), note)
 }
 
 // writeMarkers draws the markers below charts, and the time axis.
@@ -219,15 +223,19 @@ func (s usageScreen) writeNodes(out chart.NodeUsage) {
 
 func (s usageScreen) writeNode(r *chart.UsageRange, points []usage.NodePoint) {
 	memory, cpu, disk := newSparkline(r, chartWidth), newSparkline(r, chartWidth), newSparkline(r, chartWidth)
+	var peakAt time.Time
 	for _, p := range points {
-		memory.add(cmp.Or(p.PeakAt, p.At), float64(p.MemoryPeak))
+		if memory.add(p.At, float64(p.MemoryPeak)); memory.peakAt.Equal(p.At) {
+			peakAt = p.PeakAt
+		}
 		cpu.add(p.At, p.CPUPeak)
 		disk.add(p.At, float64(p.Disk))
 	}
 	last := points[len(points)-1]
-	s.printf("\n%-9s %s  peak %s of %s at %s\n", "memory", memory, bytesText(memory.peak), bytesText(float64(last.MemoryTotal)), s.time(memory.peakAt))
-	s.printf("%-9s %s  peak %s at %s\n", "CPU", cpu, shareText(cpu.peak), s.time(cpu.peakAt))
-	s.printf("%-9s %s  peak %s of %s at %s\n", "disk", disk, bytesText(disk.peak), bytesText(float64(last.DiskTotal)), s.time(disk.peakAt))
+	s.printf("\n")
+	s.writeLine("memory", memory, bytesText(memory.peak)+" of "+bytesText(float64(last.MemoryTotal)), peakAt, "")
+	s.writeLine("CPU", cpu, shareText(cpu.peak), cpu.peakAt, "")
+	s.writeLine("disk", disk, bytesText(disk.peak)+" of "+bytesText(float64(last.DiskTotal)), disk.peakAt, "")
 	s.writeMarkers(r)
 }
 
