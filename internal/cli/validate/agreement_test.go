@@ -17,6 +17,12 @@ const (
 	missingKey  = "secrets: {key: {file: '${DIR:-.}/key'}}\n"
 )
 
+func published(port string) string { return "services: {web: {image: web, ports: ['" + port + "']}}\n" }
+
+func routed(host string) string {
+	return "services: {web: {image: web, x-gitswarm: {http: {host: " + host + ", port: 80}}}}\n"
+}
+
 func encrypted(t *testing.T, name string) string {
 	data, err := os.ReadFile(filepath.Join("../../../gitsync/sops/testdata/encrypted", name))
 	if err != nil {
@@ -34,6 +40,16 @@ func TestValidateAgreesWithTheCluster(t *testing.T) {
 		refused   bool
 		want, not string // patterns for the report
 	}{
+		"two stacks cannot publish one port": {
+			files: files{"a/compose.yaml": published("8080:80"), "b/compose.yaml": published("8080:81")}, want: "a/web publishes port 8080 too",
+		},
+		"unless the protocols differ": {
+			files: files{"a/compose.yaml": published("53:53"), "b/compose.yaml": published("53:53/udp")}, not: "too",
+		},
+		"two stacks need a grant for one host name": {
+			files: files{"a/compose.yaml": routed("shop.example.org"), "b/compose.yaml": routed("SHOP.example.org")},
+			want:  "a/web uses the host name shop.example.org too.* grant b/web host-name shop.example.org",
+		},
 		"policies apply without .git": {
 			files: files{".gitswarm/policies/a.yaml": memoryLimit, "shop/compose.yaml": web}, refused: true, want: "(?m)^shop/.*\n.*memory-limit",
 		},

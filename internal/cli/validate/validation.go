@@ -190,10 +190,11 @@ func (v *validation) judge(ctx context.Context, tree compose.Tree, found gitsync
 	if err != nil {
 		return err
 	}
+	shared := newConflicts()
 	judged, err := compose.JudgeBy(ctx, compose.Limits{}, tree, projects,
 		func(stack swarm.Stack, place func(string, string) (string, int)) []swarm.Finding {
 			hints := quorum.Hints(&stack, func(service *swarm.Service) int { return service.Replicas }, place)
-			return slices.Concat(found.Rules.Offences(stack, time.Now(), place), ungranted(builtin, stack, place), hints)
+			return slices.Concat(found.Rules.Offences(stack, time.Now(), place), ungranted(builtin, stack, place), hints, shared.add(stack, place))
 		})
 	if err != nil {
 		return err
