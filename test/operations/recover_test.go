@@ -131,9 +131,9 @@ func (w *world) lookAround() {
 		return
 	}
 	token := strings.TrimSpace(w.quietly("user", "add", "onlooker", "--role", "viewer", "--quiet").stdout)
-	commands := []string{"status", "events", "ps --all", "var ls"}
+	commands := []string{"status", "events", "ps --all", "var ls", "stats --since 1d"}
 	for _, st := range w.status.Stacks {
-		commands = append(commands, "inspect "+st.Name, "stack history "+st.Name)
+		commands = append(commands, "inspect "+st.Name, "stack history "+st.Name, "stats --since 1d "+st.Name)
 	}
 	for _, line := range commands {
 		r := w.cluster.gitswarm(invocation{token: token, args: strings.Fields(line + " -o json")})
