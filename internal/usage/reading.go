@@ -24,8 +24,9 @@ type Task struct {
 	Run     bool // it is no replica
 	Started time.Time
 
-	Cache     int64 // the page cache that Memory leaves out
+	Cache     int64 // the page cache and other reclaimable memory that Memory leaves out
 	HighWater int64 // the most memory that it has ever had, including that cache; 0 if the kernel does not say
+	Faulted   int64 // at least what its page faults have allocated so far; 0 if the kernel does not say
 	Limit     int64
 	OOMKills  int64
 
@@ -168,13 +169,18 @@ func (i interval) task(before Task, known bool, now Task) Totals {
 }
 
 // peakBetween returns the most memory that a container is known to have used between two readings. The
-// kernel's high-water mark reveals a spike that no reading saw, but it also counts the page cache.
+// kernel's high-water mark reveals a spike that no reading saw, but it also counts the page cache. That
+// may have gone again, as with a temporary file, so a spike is believed only as far as page faults explain it.
 func peakBetween(before, now Task) int64 {
 	switch {
 	case now.OOMKills > before.OOMKills && now.Limit > 0 && now.HighWater >= now.Limit-now.Limit/20:
 		return now.Limit // the kernel drops the cache before it kills
 	case now.HighWater > before.HighWater:
-		return max(now.Memory, now.HighWater-max(before.Cache, now.Cache))
+		spike := now.HighWater - max(before.Cache, now.Cache)
+		if now.Faulted > 0 {
+			spike = min(spike, before.Memory+increase(before.Faulted, now.Faulted))
+		}
+		return max(now.Memory, spike)
 	}
 	return now.Memory
 }

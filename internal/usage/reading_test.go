@@ -21,6 +21,11 @@ func between(before, now, ended map[string]Task) *Totals {
 func TestHighWaterMarkRevealsSpikesBetweenReadings(t *testing.T) {
 	killed := replica(50*mib, 0, 512*mib)
 	killed.Limit, killed.OOMKills = 512*mib, 1
+	faulted := func(task Task, bytes int64) Task {
+		task.Faulted = bytes
+		return task
+	}
+	calm, spiked := faulted(replica(50*mib, 0, 50*mib), 900*mib), replica(50*mib, 0, 400*mib)
 	for name, c := range map[string]struct {
 		before, now Task
 		want        int64
@@ -29,6 +34,8 @@ func TestHighWaterMarkRevealsSpikesBetweenReadings(t *testing.T) {
 		"an earlier spike":        {replica(50*mib, 0, 400*mib), replica(50*mib, 0, 400*mib), 50 * mib},
 		"a growing page cache":    {replica(50*mib, 0, 50*mib), replica(50*mib, 900*mib, 950*mib), 50 * mib},
 		"a kernel without a mark": {replica(50*mib, 0, 0), replica(70*mib, 0, 0), 70 * mib},
+		"a temporary file":        {calm, faulted(spiked, 901*mib), 51 * mib},
+		"a spike with its faults": {calm, faulted(spiked, 2000*mib), 400 * mib},
 		"a kill at the limit":     {replica(50*mib, 400*mib, 512*mib), killed, 512 * mib},
 	} {
 		other := replica(20*mib, 0, 20*mib)

@@ -33,11 +33,13 @@ func (c cgroupFiles) read(controller, file string) []string {
 	return strings.Fields(strings.ReplaceAll(string(text), "=", " "))
 }
 
-// memory returns the bytes in use without the inactive page cache, that cache, and the limit or 0.
-func (c cgroupFiles) memory() (used, cache, limit int64) {
-	usedFile, limitFile, cacheKey := "usage_in_bytes", "limit_in_bytes", "total_inactive_file"
+// memory returns the bytes in use without the caches, those caches, and the limit or 0. stat is memory.stat.
+// Unlike Docker, it leaves out active file pages too: a file becomes active by being read twice, and the kernel
+// still drops it before it kills. tmpfs and shared memory are not on the file lists, so they count.
+func (c cgroupFiles) memory(stat []string) (used, cache, limit int64) {
+	usedFile, limitFile := "usage_in_bytes", "limit_in_bytes"
 	if c.v2 {
-		usedFile, limitFile, cacheKey = "current", "max", "inactive_file"
+		usedFile, limitFile = "current", "max"
 	}
 	used, limit = firstNumber(c.read("memory", usedFile)), firstNumber(c.read("memory", limitFile))
 	if limit > math.MaxInt64-1<<20 { // version 1 shows no limit as the largest number of whole pages
@@ -46,8 +48,27 @@ func (c cgroupFiles) memory() (used, cache, limit int64) {
 	if used == 0 {
 		return residentMemory(c.dir("cpuacct")), 0, limit
 	}
-	cache = sumOf(c.read("memory", "stat"), cacheKey)
+	cache = c.sum(stat, "inactive_file") + c.sum(stat, "active_file") + c.sum(stat, "slab_reclaimable")
 	return max(used-cache, 0), cache, limit
+}
+
+// sum returns an entry of memory.stat, including the cgroups that a container has created below its own.
+func (c cgroupFiles) sum(stat []string, key string) int64 {
+	if !c.v2 {
+		key = "total_" + key
+	}
+	return sumOf(stat, key)
+}
+
+// faulted returns an upper bound on the memory that page faults have allocated so far.
+func (c cgroupFiles) faulted(stat []string) int64 {
+	page, huge := int64(os.Getpagesize()), stat
+	if !c.v2 { // it counts huge pages only for the whole host
+		text, _ := os.ReadFile("/proc/vmstat") // without it, huge pages count as small ones
+		huge = strings.Fields(string(text))
+	}
+	hugePage := page / 8 * page // one page table of 8-byte entries
+	return c.sum(stat, "pgfault")*page + sumOf(huge, "thp_fault_alloc")*hugePage
 }
 
 // cpu returns the CPU time. It reports false if the cgroup is gone.
@@ -64,7 +85,7 @@ func (c cgroupFiles) cpu() (used time.Duration, exists bool) {
 func measure(root, path string, v2 bool) (u swarm.Usage, exists bool) {
 	c := cgroupFiles{root, path, v2}
 	u.CPU, exists = c.cpu()
-	u.Memory, _, u.MemoryLimit = c.memory()
+	u.Memory, _, u.MemoryLimit = c.memory(c.read("memory", "stat"))
 	u.Pids = firstNumber(c.read("pids", "current"))
 	if v2 {
 		disks := c.read("io", "stat")
@@ -84,8 +105,13 @@ func readCounters(root, path string, v2 bool) (t usage.Task, exists bool) {
 	if v2 {
 		peakFile, eventsFile = "peak", "events" // memory.peak needs Linux 5.19
 	}
-	t.Memory, t.Cache, t.Limit = c.memory()
-	t.HighWater, t.OOMKills = firstNumber(c.read("memory", peakFile)), sumOf(c.read("memory", eventsFile), "oom_kill")
+	memory, events := c.read("memory", "stat"), c.read("memory", eventsFile)
+	t.Memory, t.Cache, t.Limit = c.memory(memory)
+	t.HighWater, t.OOMKills = firstNumber(c.read("memory", peakFile)), sumOf(events, "oom_kill")
+	if t.HighWater == 0 && sumOf(events, "oom") > 0 { // it has reached its limit
+		t.HighWater = t.Limit
+	}
+	t.Faulted = c.faulted(memory)
 	stat := c.read("cpu", "stat")
 	t.Periods, t.Throttled = sumOf(stat, "nr_periods"), sumOf(stat, "nr_throttled")
 	t.CPU, exists = c.cpu() // last, so that a cgroup that goes meanwhile gives no partial result

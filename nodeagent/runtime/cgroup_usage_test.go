@@ -28,7 +28,8 @@ func TestCountersIncludePeakThrottlingAndOOMKills(t *testing.T) {
 	} {
 		want := usage.Task{Cache: 1000, HighWater: 20000, Limit: 50000, OOMKills: 2, Periods: 40, Throttled: 7}
 		want.CPU, want.Memory = 3*time.Millisecond, 8000
-		if got, exists := readCounters(cgroupTree(t, files), "/c", v2); !exists || !reflect.DeepEqual(got, want) {
+		got, exists := readCounters(cgroupTree(t, files), "/c", v2)
+		if got.Faulted = 0; !exists || !reflect.DeepEqual(got, want) { // in version 1 it depends on the host
 			t.Errorf("v2=%v: got %+v, %v; want %+v", v2, got, exists, want)
 		}
 	}
@@ -40,7 +41,7 @@ func TestUsageIsTheSameInBothCgroupVersions(t *testing.T) {
 			"c/cpu.stat":       "usage_usec 3000\nuser_usec 2000\n",
 			"c/memory.current": "9000\n",
 			"c/memory.max":     "max\n",
-			"c/memory.stat":    "anon 5\ninactive_file 1000\nactive_file 7\n",
+			"c/memory.stat":    "anon 5\ninactive_file 300\nactive_file 600\nslab_reclaimable 100\n",
 			"c/pids.current":   "4\n",
 			"c/io.stat":        "8:16 rbytes=10 wbytes=100 rios=1 wios=1\n8:0 rbytes=20 wbytes=200 rios=1 wios=1\n",
 		},
@@ -48,7 +49,7 @@ func TestUsageIsTheSameInBothCgroupVersions(t *testing.T) {
 			"cpuacct/c/cpuacct.usage":                 "3000000\n",
 			"memory/c/memory.usage_in_bytes":          "9000\n",
 			"memory/c/memory.limit_in_bytes":          "9223372036854771712\n",
-			"memory/c/memory.stat":                    "inactive_file 5\ntotal_inactive_file 1000\n",
+			"memory/c/memory.stat":                    "inactive_file 5\ntotal_inactive_file 300\ntotal_active_file 700\n",
 			"pids/c/pids.current":                     "4\n",
 			"blkio/c/blkio.throttle.io_service_bytes": "8:16 Read 10\n8:16 Write 100\n8:0 Read 20\n8:0 Write 200\nTotal 330\n",
 		},
@@ -61,6 +62,21 @@ func TestUsageIsTheSameInBothCgroupVersions(t *testing.T) {
 		if _, exists := measure(root, "/gone", v2); exists {
 			t.Errorf("v2=%v: a removed cgroup was measured", v2)
 		}
+	}
+}
+
+func TestFaultsCountHugePagesInFull(t *testing.T) {
+	page := int64(os.Getpagesize())
+	root := cgroupTree(t, map[string]string{"c/memory.stat": "pgfault 10\nthp_fault_alloc 2\n"})
+	if got, _ := readCounters(root, "/c", true); got.Faulted < 10*page+4<<20 {
+		t.Errorf("faults explain %d bytes, want at least 10 small pages and 2 huge ones", got.Faulted)
+	}
+}
+
+func TestLimitIsThePeakOfAKilledContainerWithoutMemoryPeak(t *testing.T) {
+	root := cgroupTree(t, map[string]string{"c/memory.max": "50000\n", "c/memory.events": "oom 1\noom_kill 1\n"})
+	if got, _ := readCounters(root, "/c", true); got.HighWater != 50000 {
+		t.Errorf("the high-water mark is %d, want the limit", got.HighWater)
 	}
 }
 
