@@ -80,6 +80,12 @@ func TestLimitIsThePeakOfAKilledContainerWithoutMemoryPeak(t *testing.T) {
 	}
 }
 
+func TestProcessOnTheHostsNetworkHasNoTraffic(t *testing.T) {
+	if received, sent := traffic(os.Getpid()); received != 0 || sent != 0 {
+		t.Errorf("a process on the host's network received %d bytes and sent %d", received, sent)
+	}
+}
+
 func cgroupTree(t *testing.T, files map[string]string) string {
 	root := t.TempDir()
 	for name, text := range files {

@@ -51,9 +51,15 @@ func residentMemory(dir string) (bytes int64) {
 	return bytes
 }
 
-// traffic sums the bytes of a process's network interfaces but loopback.
+// traffic sums the bytes of a process's network interfaces but loopback. Like Docker, it reports none for a
+// process on the host's network, whose interfaces count the traffic of the whole node.
 func traffic(pid int) (received, sent int64) {
-	f, err := os.Open("/proc/" + strconv.Itoa(pid) + "/net/dev")
+	dir := "/proc/" + strconv.Itoa(pid)
+	own, _ := os.Readlink(dir + "/ns/net") // the process may have ended
+	if host, err := os.Readlink("/proc/thread-self/ns/net"); err == nil && own == host {
+		return 0, 0
+	}
+	f, err := os.Open(dir + "/net/dev")
 	if err != nil {
 		return 0, 0
 	}
