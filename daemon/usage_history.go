@@ -24,7 +24,7 @@ func (d *daemon) recordUsage(ctx context.Context, history *usage.Recorder, agent
 		reading := nodeagent.ReadUsage(ctx, agent)
 		var hostErr, routesErr error
 		reading.Host, hostErr = hostUsage(d.config.DataDir)
-		reading.Routes, routesErr = routeUsage(routes)
+		reading.Routes, routesErr = routeUsage(routes.Counts)
 		if err := errors.Join(hostErr, routesErr); err != nil {
 			d.config.Log.Debug("usage sample is incomplete", "err", err)
 		}
@@ -60,8 +60,9 @@ func hostUsage(dataDir string) (usage.Host, error) {
 	return host, nil
 }
 
-func routeUsage(client *router.Client) (map[string]usage.Route, error) {
-	metrics, err := readRouteMetrics(client.Counts)
+// routeUsage keys the counters as the proxy does. They continue when a route passes to another service of its stack.
+func routeUsage(read func() ([]router.RouteMetrics, error)) (map[string]usage.Route, error) {
+	metrics, err := readRouteMetrics(read)
 	if err != nil {
 		return nil, err
 	}
@@ -74,7 +75,7 @@ func routeUsage(client *router.Client) (map[string]usage.Route, error) {
 				counts.Errors = count
 			}
 		}
-		routes[counts.ID+" "+route.Route] = counts
+		routes[string(route.Service.Stack())+" "+route.Route] = counts
 	}
 	return routes, nil
 }

@@ -13,7 +13,7 @@ type Reading struct {
 	Ahead   time.Duration // how far that clock is ahead of the leader's
 	Host    Host
 	Tasks   map[string]Task  // the running ones, by task ID
-	Routes  map[string]Route // by service and route; nil if the reverse proxy did not respond
+	Routes  map[string]Route // by stack and route; nil if the reverse proxy did not respond
 	Volumes map[Key]int64    // bytes, where they are known
 }
 
