@@ -65,6 +65,10 @@ func TestStatsTraceTroubleToItsChange(t *testing.T) {
 			t.Errorf("stats %s is longer than a screen, or does not match %s:\n%s", args, want, got)
 		}
 	}
+	month := stats("", "shop/web --since 30d")
+	if peaks := regexp.MustCompile(`iB at [^,]+`).FindAllString(month, 2); len(peaks) != 2 || peaks[0] != peaks[1] {
+		t.Errorf("the same memory peak is shown with two times:\n%s", month)
+	}
 	for _, args := range []string{"--since 1d", "--since 1d --node m1"} {
 		if got := stats("staging", args); !strings.Contains(got, "wiki/db") || strings.Contains(got, "shop") || strings.Contains(got, "disk") {
 			t.Errorf("stats %s in staging shows more or less than its stack:\n%s", args, got)

@@ -100,7 +100,12 @@ func (s usageScreen) writeService(r *chart.UsageRange, points []usage.ServicePoi
 		}
 	}
 	if total.Memory != nil {
-		draw("memory", bytesText, totalMemory, ", average "+bytesize.Text(*total.Memory))
+		memory := serviceLine(r, chartWidth, points, totalMemory)
+		if i := slices.IndexFunc(points, func(p point) bool { return p.At.Equal(memory.peakAt) }); i >= 0 {
+			memory.peakAt = cmp.Or(points[i].PeakAt, memory.peakAt) // the step may begin hours before its peak
+		}
+		s.printf("%-9s %s  peak %s at %s, average %s\n",
+			"memory", memory, bytesText(memory.peak), s.time(memory.peakAt), bytesize.Text(*total.Memory))
 		limit := ", no limit"
 		if total.MemoryLimit > 0 {
 			limit = ", limit " + bytesize.Text(total.MemoryLimit)
