@@ -33,10 +33,10 @@ func (c cgroupFiles) read(controller, file string) []string {
 	return strings.Fields(strings.ReplaceAll(string(text), "=", " "))
 }
 
-// memory returns the bytes in use without the caches, those caches, and the limit or 0. stat is memory.stat.
+// memory returns the bytes in use without the caches, those caches, the limit or 0, and memory.stat.
 // Unlike Docker, it leaves out active file pages too: a file becomes active by being read twice, and the kernel
 // still drops it before it kills. tmpfs and shared memory are not on the file lists, so they count.
-func (c cgroupFiles) memory(stat []string) (used, cache, limit int64) {
+func (c cgroupFiles) memory() (used, cache, limit int64, stat []string) {
 	usedFile, limitFile := "usage_in_bytes", "limit_in_bytes"
 	if c.v2 {
 		usedFile, limitFile = "current", "max"
@@ -46,10 +46,12 @@ func (c cgroupFiles) memory(stat []string) (used, cache, limit int64) {
 		limit = 0
 	}
 	if used == 0 {
-		return residentMemory(c.dir("cpuacct")), 0, limit
+		return residentMemory(c.dir("cpuacct")), 0, limit, nil
 	}
+	stat = c.read("memory", "stat")
+	used = min(used, firstNumber(c.read("memory", usedFile))) // the cache may grow or shrink between the reads
 	cache = c.sum(stat, "inactive_file") + c.sum(stat, "active_file") + c.sum(stat, "slab_reclaimable")
-	return max(used-cache, 0), cache, limit
+	return max(used-cache, 0), cache, limit, stat
 }
 
 // sum returns an entry of memory.stat, including the cgroups that a container has created below its own.
@@ -85,7 +87,7 @@ func (c cgroupFiles) cpu() (used time.Duration, exists bool) {
 func measure(root, path string, v2 bool) (u swarm.Usage, exists bool) {
 	c := cgroupFiles{root, path, v2}
 	u.CPU, exists = c.cpu()
-	u.Memory, _, u.MemoryLimit = c.memory(c.read("memory", "stat"))
+	u.Memory, _, u.MemoryLimit, _ = c.memory()
 	u.Pids = firstNumber(c.read("pids", "current"))
 	if v2 {
 		disks := c.read("io", "stat")
@@ -105,9 +107,10 @@ func readCounters(root, path string, v2 bool) (t usage.Task, exists bool) {
 	if v2 {
 		peakFile, eventsFile = "peak", "events" // memory.peak needs Linux 5.19
 	}
-	memory, events := c.read("memory", "stat"), c.read("memory", eventsFile)
-	t.Memory, t.Cache, t.Limit = c.memory(memory)
+	events := c.read("memory", eventsFile)
 	t.HighWater, t.OOMKills = firstNumber(c.read("memory", peakFile)), sumOf(events, "oom_kill")
+	var memory []string // read after the mark, so that Cache covers the cache in it
+	t.Memory, t.Cache, t.Limit, memory = c.memory()
 	if t.HighWater == 0 && sumOf(events, "oom") > 0 { // it has reached its limit
 		t.HighWater = t.Limit
 	}

@@ -1,9 +1,12 @@
 package runtime
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"reflect"
+	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -65,9 +68,31 @@ func TestUsageIsTheSameInBothCgroupVersions(t *testing.T) {
 	}
 }
 
+func TestCacheThatChangesBetweenReadsIsNotMemory(t *testing.T) {
+	for before, after := range map[string]string{"1000": "9000", "9000": "1000"} {
+		root := cgroupTree(t, map[string]string{"c/memory.current": before})
+		stat := filepath.Join(root, "c/memory.stat")
+		if err := syscall.Mkfifo(stat, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		var kernel sync.WaitGroup
+		kernel.Go(func() {
+			pipe, err := os.OpenFile(stat, os.O_WRONLY, 0) // waits for the reader
+			err = errors.Join(err, os.WriteFile(filepath.Join(root, "c/memory.current"), []byte(after), 0o600), pipe.Close())
+			if err != nil {
+				t.Error(err)
+			}
+		})
+		got, _ := readCounters(root, "/c", true)
+		if kernel.Wait(); got.Memory != 1000 {
+			t.Errorf("from %s to %s bytes: got %d, want 1000", before, after, got.Memory)
+		}
+	}
+}
+
 func TestFaultsCountHugePagesInFull(t *testing.T) {
 	page := int64(os.Getpagesize())
-	root := cgroupTree(t, map[string]string{"c/memory.stat": "pgfault 10\nthp_fault_alloc 2\n"})
+	root := cgroupTree(t, map[string]string{"c/memory.current": "1", "c/memory.stat": "pgfault 10\nthp_fault_alloc 2\n"})
 	if got, _ := readCounters(root, "/c", true); got.Faulted < 10*page+4<<20 {
 		t.Errorf("faults explain %d bytes, want at least 10 small pages and 2 huge ones", got.Faulted)
 	}
