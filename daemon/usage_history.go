@@ -21,7 +21,7 @@ func (c Config) usageDir() string { return filepath.Join(c.DataDir, "usage") }
 // recordUsage adds a reading to history at each multiple of usage.Interval until ctx is done.
 func (d *daemon) recordUsage(ctx context.Context, history *usage.Recorder, agent *nodeagent.Agent, routes *router.Client) error {
 	for {
-		reading := nodeagent.ReadUsage(ctx, agent)
+		reading := nodeagent.ReadUsage(agent)
 		var hostErr, routesErr error
 		reading.Host, hostErr = hostUsage(d.config.DataDir)
 		reading.Routes, routesErr = routeUsage(routes.Counts)

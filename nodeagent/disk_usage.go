@@ -32,6 +32,7 @@ type diskUsage struct {
 	cache   *datasize.Cache
 	largest atomic.Pointer[swarm.DataSize] // see swarm.NodeHealth; nil for none
 	renewal sizeRenewal
+	renew   chan struct{} // the history wants new sizes
 }
 
 func (a *Agent) newSizeCache() *datasize.Cache {

@@ -94,6 +94,7 @@ type Agent struct {
 	creates   slots // apart from starts, so that containers start while others wait for the disk
 	starts    slots
 	pulls     slots
+	queries   slots              // of the usage history
 	flight    singleflight.Group // blobs on their way, by digest
 	unsaved   unsavedBlobs
 	tidy      chan struct{} // volumes or kept blobs may have to go
@@ -157,6 +158,7 @@ func New(config Config) *Agent {
 		creates:  newSlots(parallel),
 		starts:   newSlots(parallel),
 		pulls:    newSlots(parallel),
+		queries:  newSlots(maxHistoryQueries),
 		tidy:     make(chan struct{}, 1),
 		renew:    make(chan struct{}, 1),
 		rekey:    make(chan struct{}, 1),
@@ -169,7 +171,7 @@ func New(config Config) *Agent {
 		leaseWanted: make(chan struct{}, 1),
 		stopping:    make(chan struct{}, 1),
 	}
-	a.disk.cache = a.newSizeCache()
+	a.disk.cache, a.disk.renew = a.newSizeCache(), make(chan struct{}, 1)
 	a.routeHealth = routehealth.New(extend[routehealth.Proxy](config.Router, nil), filepath.Join(config.Dir, "failing_routes.json"), a.Redescribe)
 	return a
 }
@@ -197,6 +199,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	group.Go(func() error { return a.keepVolumeStamps(ctx) })
 	group.Go(func() error { return a.runStandbyCleanup(ctx) })
 	group.Go(func() error { return a.watchFullDisk(ctx) })
+	group.Go(func() error { return a.renewSizes(ctx) })
 	group.Go(func() error { return a.keepSession(ctx) })
 	group.Go(func() error { return a.keepLeases(ctx) })
 	group.Go(func() error { return a.runDiscovery(ctx) })

@@ -6,7 +6,6 @@ import (
 	"io"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/usage"
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -124,16 +123,7 @@ func (a *Agent) handlers() []wire.Handler {
 			trace, err := a.config.Network.Trace(ctx, *request)
 			return &trace, err
 		}),
-		wire.HistoryRPC.Handle(func(ctx context.Context, query *usage.Query) (*usage.History, error) {
-			if query.Paths != nil {
-				paths, err := extend[pathCounter](a.config.Requests, noAccessLog{}).Paths(ctx, *query.Paths)
-				return &usage.History{Paths: paths}, err
-			}
-			if a.config.History == nil {
-				return nil, nil
-			}
-			return a.config.History.History(ctx, *query)
-		}),
+		wire.HistoryRPC.Handle(a.serveHistory),
 	}
 }
 

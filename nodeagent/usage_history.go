@@ -15,7 +15,7 @@ import (
 )
 
 // ReadUsage returns the counters of the agent's running containers, and the sizes of their volumes.
-func ReadUsage(ctx context.Context, a *Agent) usage.Reading {
+func ReadUsage(a *Agent) usage.Reading {
 	reading := usage.Reading{At: time.Now(), Ahead: a.link.clock.get(), Tasks: map[string]usage.Task{}, Volumes: map[usage.Key]int64{}}
 	if a.runtime.meter == nil {
 		return reading
@@ -45,7 +45,7 @@ func ReadUsage(ctx context.Context, a *Agent) usage.Reading {
 		}
 	}
 	if hasData && a.disk.renewal.isDue(reading.At, a.usedDiskBytes) {
-		a.measureData(ctx) // for the next reading
+		poke(a.disk.renew) // for the next reading
 	}
 	return reading
 }
@@ -124,4 +124,36 @@ func (a *Agent) usedDiskBytes() int64 {
 		return 0
 	}
 	return int64(disk.Blocks-disk.Bfree) * disk.Bsize
+}
+
+// renewSizes measures the node's data when the history asks for it. Measurements belong to Run, which the sampler
+// may outlive.
+func (a *Agent) renewSizes(ctx context.Context) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-a.disk.renew:
+			a.measureData(ctx)
+		}
+	}
+}
+
+// maxHistoryQueries bounds the memory of concurrent queries, each of which buffers a file.
+const maxHistoryQueries = 8
+
+func (a *Agent) serveHistory(ctx context.Context, query *usage.Query) (*usage.History, error) {
+	release, err := a.queries.take(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	switch {
+	case query.Paths != nil:
+		paths, err := extend[pathCounter](a.config.Requests, noAccessLog{}).Paths(ctx, *query.Paths)
+		return &usage.History{Paths: paths}, err
+	case a.config.History == nil:
+		return nil, nil
+	}
+	return a.config.History.History(ctx, *query)
 }
