@@ -39,8 +39,8 @@ func withRemedies(needs []need) []swarm.Finding {
 		case len(arguments) == 1:
 			remedy = Remedy(n.grant)
 		case i == 0:
-			remedy = fmt.Sprintf("%s with `gitswarm policy grant %s%s`, which adds all %d grants that the stack needs",
-				swarm.GrantRemedy, dashes, strings.Join(arguments, " + "), len(arguments))
+			command := strings.Join([]string{"gitswarm policy grant", dashes + strings.Join(arguments, " + ")}, " ")
+			remedy = fmt.Sprintf("%s with `%s`, which adds all %d grants that the stack needs", swarm.GrantRemedy, command, len(arguments))
 		}
 		findings[i] = n.Finding
 		findings[i].Text += remedy + n.alternative

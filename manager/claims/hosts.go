@@ -67,7 +67,7 @@ func sharingCommand(id swarm.ServiceID, routes []swarm.Route, holderOf func(host
 			seen[host] = true
 		}
 	}
-	return "gitswarm policy grant " + strings.Join(grants, " + ")
+	return strings.Join([]string{"gitswarm policy grant", strings.Join(grants, " + ")}, " ")
 }
 
 // findShadowed looks for a route of another stack that shadows the given route or is shadowed by

@@ -43,8 +43,8 @@ func (c conflicts) add(stack swarm.Stack, place policy.Place) (found []swarm.Fin
 		}
 		for _, host := range c.claimHosts(id, service.Routes) {
 			grant := swarm.Grant{Stack: stack.Name, Service: service.Name, Rule: "host-name", Value: host}
-			warn("x-gitswarm.http", "%s uses the host name %s too; use a different one, or allow sharing it with `gitswarm policy grant %s`",
-				c.hosts[host], host, grant.Arguments())
+			warn("x-gitswarm.http", "%s uses the host name %s too; use a different one, or allow sharing it with `%s`",
+				c.hosts[host], host, grant.Command())
 		}
 	}
 	return found
