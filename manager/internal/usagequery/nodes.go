@@ -3,6 +3,8 @@ package usagequery
 import (
 	"cmp"
 	"context"
+	"maps"
+	"slices"
 
 	"github.com/gitswarm/gitswarm/internal/usage"
 	"github.com/gitswarm/gitswarm/internal/usage/chart"
@@ -39,12 +41,28 @@ func (d Directory) namer(reports []usage.Report) func(usage.Key) string {
 			}
 		}
 	}
+	owners := d.ownersByName()
 	return func(key usage.Key) string {
 		if key.Owner.Key == "" {
 			key = latest[key.Service].Key
 		}
+		if key.Owner.Key == "" && d.Sees("") { // it ran on none of these nodes, so only its name is known
+			key.Owner.Key = owners[key.Service.Stack()]
+		}
 		return owned(key)
 	}
+}
+
+// ownersByName returns the keys of the existing stacks by their names, including former ones that are not in use.
+func (d Directory) ownersByName() map[swarm.StackName]string {
+	owners := map[swarm.StackName]string{}
+	for _, key := range slices.Sorted(maps.Keys(d.Stacks)) {
+		for name := range d.Stacks[key].formerNames {
+			owners[name] = cmp.Or(owners[name], key)
+		}
+		owners[d.Stacks[key].Selector.Stack] = key
+	}
+	return owners
 }
 
 // NodeCharts returns the usage of the nodes in the windows of Steps, and that of the services that used most.

@@ -80,6 +80,9 @@ func present(
 				p := acrossNodes(s.windows[i])
 				series[name] = append(series[name], p.ServicePoint(window.Since, p.covered))
 				peaks.Add(p.Totals)
+				if p.Totals[usage.Observed] > 0 { // the newest limit, because a higher one that is gone would mislead
+					total.Totals[usage.MemoryLimit] = p.Totals[usage.MemoryLimit]
+				}
 				mark(name, p)
 			}
 		}

@@ -20,15 +20,16 @@ type Stack struct {
 	Names    []usage.StackName
 	History  []control.HistoryEntry // oldest first
 
-	renames []swarm.ServiceRename
-	content *swarm.Stack
+	formerNames map[swarm.StackName]uint64
+	renames     []swarm.ServiceRename
+	content     *swarm.Stack
 }
 
 // StackOf describes an existing stack, without its Names and History. content is what it runs now, or nil.
 func StackOf(record swarm.StackRecord, content *swarm.Stack) Stack {
 	owner := record.LogOwner()
 	selector := swarm.LogSelector{Key: owner.Key, Stack: record.Name, Sources: []swarm.SourceID{owner.Source}}
-	return Stack{Selector: selector, renames: record.ServiceRenames, content: content}
+	return Stack{Selector: selector, formerNames: record.FormerNames, renames: record.ServiceRenames, content: content}
 }
 
 // nameOf returns the name that a service has now. As with logs, a name that is used again keeps its history.
