@@ -55,14 +55,13 @@ func (t *Totals) NodePoint(at time.Time) NodePoint {
 // ServicePoint presents the totals of a service, of a time in which nodes took samples for covered milliseconds.
 func (t *Totals) ServicePoint(at time.Time, covered int64) ServicePoint {
 	perSecond := func(field int) float64 { return 1000 * ratio(t[field], covered) }
-	buckets, timed := map[time.Duration]uint64{}, int64(0)
-	addDurations(buckets, t[Durations:], Bounds[:])
+	var timed int64
 	for _, count := range t[Durations:] {
 		timed += count
 	}
 	p := ServicePoint{
 		At: at, Requests: perSecond(Requests), Errors: perSecond(Errors),
-		Latency: quantile(0.95, buckets), LatencyMean: ratio(t[Duration], timed) / 1e6,
+		Latency: t.percentile95(timed), LatencyMean: ratio(t[Duration], timed) / 1e6,
 		CPUPeak: float64(t[CPUPeak]) / 1000, Throttled: ratio(t[Throttled], t[Periods]),
 		MemoryPeak: t[MemoryPeak] << 10, ReplicaPeak: t[ReplicaPeak] << 10, PeakAt: t.Time(PeakAt),
 		MemoryLimit: t[MemoryLimit] << 10, Volumes: t[Disk] << 10, Restarts: t[Restarts], OOMKills: t[OOMKills],
@@ -73,6 +72,26 @@ func (t *Totals) ServicePoint(at time.Time, covered int64) ServicePoint {
 		p.MemoryPeak = max(p.MemoryPeak, *p.Memory)
 	}
 	return p
+}
+
+// percentile95 estimates the duration in seconds that one in 20 of the timed requests reaches. Its place within
+// a bucket is a guess, which the sum of all durations limits: one request of 1.3 s does not give 2.4 s.
+func (t *Totals) percentile95(timed int64) float64 {
+	buckets := map[time.Duration]uint64{}
+	addDurations(buckets, t[Durations:], Bounds[:])
+	estimate := quantile(0.95, buckets)
+	spare := float64(t[Duration]) / 1e6 // the time beyond the lower bounds of the requests' buckets
+	for i, bound := range Bounds {
+		spare -= float64(t[Durations+i+1]) * bound.Seconds()
+	}
+	faster, lower := timed*19/20, 0.0
+	for i, bound := range Bounds {
+		if faster -= t[Durations+i]; faster < 0 && spare >= 0 { // this bucket has -faster of the slowest requests
+			return min(estimate, lower+spare/float64(-faster))
+		}
+		lower = bound.Seconds()
+	}
+	return estimate
 }
 
 // Time returns a field that holds a time, or the zero time if it is not set.
