@@ -77,13 +77,12 @@ func frameBetween(last, now Reading, ended map[string]Task) Frame {
 	frame := Frame{Start: now.At.Add(-now.Ahead - min(during.elapsed, Interval)/2).Truncate(Interval)}
 	frame.Host = during.host(last.Host, now.Host)
 
-	keys, running, spikes := map[string]Key{}, map[Key]int64{}, map[Key]int64{}
+	keys, lives := map[string]Key{}, map[Key][]life{}
 	add := func(id string, task Task) {
 		before, known := last.Tasks[id]
 		key, totals := Key{swarm.ServiceID(task.ID), task.Owner}, during.task(before, known, task)
 		frame.Of(key).Add(&totals)
-		memory := totals[MemoryPeak]
-		keys[task.ID], running[key], spikes[key] = key, running[key]+memory, max(spikes[key], totals[ReplicaPeak]-memory)
+		keys[task.ID], lives[key] = key, append(lives[key], life{task.Started, task.Ended, totals[MemoryPeak], totals[ReplicaPeak]})
 	}
 	for id, task := range now.Tasks {
 		if _, over := ended[id]; !over {
@@ -94,7 +93,7 @@ func frameBetween(last, now Reading, ended map[string]Task) Frame {
 		add(id, task)
 	}
 	for key, totals := range frame.Services {
-		totals[MemoryPeak] = running[key] + spikes[key] // spikes between samples need not have coincided
+		totals[MemoryPeak] = jointPeak(lives[key])
 		totals[Observed] = min(totals[Observed], during.elapsed.Milliseconds())
 		totals[CPUPeak] = totals[CPU] / during.elapsed.Milliseconds()
 		totals[Disk] = kib(now.Volumes[key])
@@ -115,6 +114,33 @@ func frameBetween(last, now Reading, ended map[string]Task) Frame {
 		frame.Of(key).Add(&totals)
 	}
 	return frame
+}
+
+// life is the memory of a container during an interval, in KiB.
+type life struct {
+	started, ended time.Time
+	final, peak    int64 // final is 0 if it has ended
+}
+
+// jointPeak returns the most memory that containers used together. Their spikes between samples need not have
+// coincided, and a container never ran together with one that started after its end, such as its replacement.
+func jointPeak(lives []life) (peak int64) {
+	var running int64
+	for _, l := range lives {
+		running += l.final
+	}
+	for _, l := range lives {
+		others := running - l.final
+		if !l.ended.IsZero() {
+			for _, other := range lives {
+				if !other.started.Before(l.ended) {
+					others -= other.final
+				}
+			}
+		}
+		peak = max(peak, others+l.peak)
+	}
+	return peak
 }
 
 func (i interval) host(before, now Host) Totals {

@@ -55,6 +55,18 @@ func TestTaskThatNoReadingSawIsRecorded(t *testing.T) {
 	}
 }
 
+func TestReplacedContainerCountsOnlyWhileItRan(t *testing.T) {
+	for startsAfter, want := range map[time.Duration]int64{3 * time.Second: 90 * mib, 7 * time.Second: 50 * mib} {
+		old, next := replica(50*mib, 0, 50*mib), replica(40*mib, 0, 40*mib)
+		ended := old
+		ended.Ended, next.Started = start.Add(5*time.Second), start.Add(startsAfter)
+		got := between(map[string]Task{"old": old}, map[string]Task{"next": next}, map[string]Task{"old": ended})
+		if got[MemoryPeak] != kib(want) {
+			t.Errorf("the next one starts after %v: a peak of %d KiB, want %d", startsAfter, got[MemoryPeak], kib(want))
+		}
+	}
+}
+
 func TestAdoptedContainerRepeatsNothingFromBeforeTheRestart(t *testing.T) {
 	old := replica(50*mib, 0, 400*mib)
 	old.CPU, old.OOMKills = time.Hour, 3
