@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -17,7 +18,7 @@ const ComparedTime = 24 * time.Hour
 
 // With less than this, a metric is unknown.
 const (
-	minObserved = 25 * time.Second // two samples
+	minObserved = 10 * time.Second // one sample, or changes in quick succession could not be told apart
 	minRequests = 20
 )
 
@@ -33,7 +34,7 @@ var (
 		return float64(*cmp.Or(p.point().Memory, new(int64))), p.hasContainers()
 	}}
 	replicaPeak = metric{"", 1.25, 8 << 20, func(p part) (float64, bool) { return float64(p.point().ReplicaPeak), p.hasContainers() }}
-	latency     = metric{chart.Latency, 1.5, 0.02, func(p part) (float64, bool) { return p.point().Latency, p.hasLatency() }}
+	latency     = metric{chart.Latency, 1.5, 0.05, func(p part) (float64, bool) { return p.point().Latency, p.hasLatency() }}
 	latencyMean = metric{chart.LatencyMean, 1.5, 0.02, func(p part) (float64, bool) { return p.point().LatencyMean, p.hasLatency() }}
 	errorShare  = metric{chart.Errors, 2, 0.01, func(p part) (float64, bool) {
 		return float64(p.Totals[usage.Errors]) / float64(max(p.Totals[usage.Requests], 1)), p.Totals[usage.Requests] >= minRequests
@@ -46,12 +47,38 @@ func (p part) hasContainers() bool {
 	return min(p.Totals[usage.Observed], p.covered) >= minObserved.Milliseconds()
 }
 
-func (p part) hasLatency() bool {
-	var timed int64 // WebSockets are not
+func (p part) hasLatency() bool { return p.timed() >= minRequests }
+
+// timed returns how many requests have a duration. WebSockets have none.
+func (p part) timed() (timed int64) {
 	for _, count := range p.Totals[usage.Durations:] {
 		timed += count
 	}
-	return timed >= minRequests
+	return timed
+}
+
+// requestMean returns the mean of what a metric measures in each request, and the variance of that mean.
+func (m metric) requestMean(p part) (mean, variance float64) {
+	if m.name == chart.Errors {
+		mean, _ = m.value(p)
+		return mean, mean * (1 - mean) / float64(p.Totals[usage.Requests])
+	}
+	var sum, squares, lower float64 // of the middles of the buckets
+	for i, count := range p.Totals[usage.Durations:] {
+		upper := usage.Bounds[min(i, len(usage.Bounds)-1)].Seconds()
+		middle := (lower + upper) / 2
+		sum, squares, lower = sum+float64(count)*middle, squares+float64(count)*middle*middle, upper
+	}
+	mean = p.point().LatencyMean
+	return mean, mean * mean * max(squares/(sum*sum)-1/float64(p.timed()), 0) // scaled to the exact mean
+}
+
+// standsOut reports whether the requests of worse are more than z standard errors worse (Welch's test).
+// Against flawless requests, that takes about z² slow or failed ones.
+func (m metric) standsOut(worse, better part, z float64) bool {
+	high, highVariance := m.requestMean(worse)
+	low, lowVariance := m.requestMean(better)
+	return high-low > z*math.Sqrt(highVariance+lowVariance)
 }
 
 func (m metric) exceeds(value, base float64) bool {
@@ -81,15 +108,16 @@ func (m metric) compare(before, after part) chart.ComparedMetric {
 // confirm returns the verdict on a metric that differs, unless chance or the buckets of durations explain that.
 func (m metric) confirm(verdict string, worse, better part) string {
 	const (
-		minErrors     = 3
+		minZ          = 1.7 // three failed requests, but not two
 		bucketFactor  = 2.6 // a percentile that just crosses a bound can seem to grow by almost this much
 		minMeanFactor = 1.25
 	)
 	switch w, b := worse.point(), better.point(); {
-	case m.name == chart.Errors && worse.Totals[usage.Errors] < minErrors:
-		return chart.Unknown
+	case m.name == chart.Memory || m.name == replicaPeak.name:
 	case m.name == chart.Latency && w.Latency < bucketFactor*b.Latency && w.LatencyMean < minMeanFactor*b.LatencyMean:
 		return chart.Similar
+	case !m.standsOut(worse, better, minZ):
+		return chart.Unknown
 	}
 	return verdict
 }

@@ -54,6 +54,13 @@ type part struct {
 	covered int64 // milliseconds in which the node took samples
 }
 
+// plus extends p by another time, in place. The zero part is empty.
+func (p part) plus(other part) part {
+	p.Totals, p.covered = cmp.Or(p.Totals, new(usage.Totals)), p.covered+other.covered
+	p.Add(other.Totals)
+	return p
+}
+
 // service holds the parts of one service.
 type service struct {
 	total   []part
@@ -117,9 +124,7 @@ func acrossNodes(parts []part) part {
 func (s *service) overTime(windows ...int) part {
 	sum := part{Totals: new(usage.Totals)}
 	for _, window := range windows {
-		p := acrossNodes(s.windows[window])
-		sum.Add(p.Totals)
-		sum.covered += p.covered
+		sum = sum.plus(acrossNodes(s.windows[window]))
 	}
 	return sum
 }
