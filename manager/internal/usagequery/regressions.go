@@ -33,6 +33,7 @@ func (c Cluster) changeMarkers(ctx context.Context, stack Stack, within usage.Wi
 			services[name].findRegressions(name, m, changes[from:])
 		}
 	}
+	c.narrowSuspects(ctx, stack, changes[from:], services, within.Until)
 	var markers []chart.UsageMarker
 	for _, c := range changes[first:] {
 		markers = append(markers, c.UsageMarker)

@@ -32,6 +32,32 @@ func TestLeakIsFoundAmongChangesInQuickSuccession(t *testing.T) {
 	}
 }
 
+func TestSamplesDuringRolloutsTellChangesApart(t *testing.T) {
+	const every = 45 * time.Second
+	c, nodes := newCluster(t, 1)
+	record(nodes[0], 0, 35*every, func(at time.Duration) []sample {
+		s := sample{key: web, memory: 26 * mib, requests: 100}
+		if at/every >= 9 {
+			s.failed = 10
+		}
+		if at/every >= 17 {
+			s.memory = 80 * mib
+		}
+		if at/every >= 23 {
+			s.slow = 10
+		}
+		return []sample{s}
+	})
+	stack := deployments(every)
+	for _, n := range []int{9, 10, 17, 22, 23, 24} { // no quiet sample follows these
+		stack.History[n-1].Over = new(stack.History[n].Began)
+	}
+	got := regressionsIn(c.Chart(t.Context(), stack, Steps(start, time.Time{}, start.Add(35*every))))
+	if want := []string{"..c-9 errors", "..c-17 memory", "c-22..c-23 latency"}; !slices.Equal(got, want) {
+		t.Errorf("regressions = %q, want %q", got, want)
+	}
+}
+
 func TestChanceIsRarelyBlamedUnderLightLoad(t *testing.T) {
 	const every, runs = 45 * time.Second, 20
 	right, wrong := 0, []string{}
