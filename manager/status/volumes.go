@@ -185,7 +185,7 @@ func (s Snapshot) volumeState(volume swarm.KeptVolume, view Volume) string {
 	case view.Orphan != nil || view.Unused:
 		return "unused"
 	case len(protection.Problems) > 0:
-		return string(protection.Problems[0])
+		return protection.Problems[0]
 	case protection.Newest != nil || view.Mounts != "":
 		return "ok"
 	}
