@@ -64,6 +64,7 @@ func (s *Server) status(ctx context.Context, in *statusQuery) (*body[Status], er
 		return answer(Status{Now: time.Now().UTC(), Sources: []Source{}, Problems: []Problem{}, Stacks: []Stack{}, Machine: &place})
 	}
 	snap := s.withFreeSpace(ctx, s.sharedSnapshot(ctx, ""))
+	snap.MemoryPeaks = s.memoryPeaks(ctx, snap.Nodes)
 	return answer(statusOf(ctx, lookup{snap.About(swarm.StackName(in.Stack))}))
 }
 

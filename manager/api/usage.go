@@ -186,3 +186,24 @@ func (s *Server) usageDirectory(ctx context.Context) usagequery.Directory {
 	}
 	return names
 }
+
+// peaksTimeout is how long all queries for memory peaks may delay a status.
+const peaksTimeout = time.Second
+
+// memoryPeaks returns a function for Snapshot.MemoryPeaks, which is called only for stacks that ran out of memory.
+func (s *Server) memoryPeaks(ctx context.Context, nodes []swarm.Node) func(swarm.StackRecord, *swarm.Stack) map[string]int64 {
+	now, known := time.Now(), map[swarm.StackName]map[string]int64{}
+	return func(record swarm.StackRecord, content *swarm.Stack) map[string]int64 {
+		if peaks, asked := known[record.Name]; asked {
+			return peaks
+		}
+		ctx, cancel := context.WithDeadline(ctx, now.Add(peaksTimeout))
+		defer cancel()
+		cluster, peaks := usagequery.Cluster{Streams: s.streams(), Nodes: nodes}, map[string]int64{}
+		for service, peak := range cluster.MemoryPeaks(ctx, usagequery.StackOf(record, content), now) {
+			peaks[service] = peak.Bytes
+		}
+		known[record.Name] = peaks
+		return peaks
+	}
+}

@@ -47,7 +47,12 @@ func (s Snapshot) crashProblems(r swarm.StackRecord) (found []Problem) {
 			return t.Service != id || t.Spec != service.Spec || t.Generation != r.Generation[service.Name] || t.Job || t.Run != nil ||
 				t.Created.Before(r.Stop.Started) // the stop resolved its problems
 		})
-		oom, killed := s.oomProblem(current, service.Task.Limits.Memory)
+		oom, killed := s.oomProblem(current, service.Task.Limits.Memory, func() int64 {
+			if s.MemoryPeaks == nil {
+				return 0
+			}
+			return s.MemoryPeaks(r, content)[service.Name]
+		})
 		if killed {
 			found = append(found, oom)
 		}
@@ -136,7 +141,7 @@ func (s Snapshot) recentCrashes(history []swarm.Task) []swarm.Task {
 }
 
 // oomProblem describes the most recent OOM kill among the tasks of a service.
-func (s Snapshot) oomProblem(tasks []swarm.Task, limit int64) (problem Problem, found bool) {
+func (s Snapshot) oomProblem(tasks []swarm.Task, limit int64, peak func() int64) (problem Problem, found bool) {
 	for _, t := range tasks {
 		at, victim := t.Status.LastOOMKill, "a process of "+s.nameOf(t)
 		if t.Status.OOM && crashed(t) {
@@ -145,7 +150,7 @@ func (s Snapshot) oomProblem(tasks []swarm.Task, limit int64) (problem Problem, 
 		if s.Now.Sub(at) < oomWindow && at.After(problem.Since) {
 			found, problem = true, Problem{
 				Code: codeOOMKilled, Subject: string(t.Service), Service: t.Service, Node: s.Hostname(t.Node), Since: at,
-				Text:   fmt.Sprintf("ran out of memory: the kernel killed %s %s ago. %s", victim, s.age(at), s.memoryAdvice(t.Node, limit)),
+				Text:   fmt.Sprintf("ran out of memory: the kernel killed %s %s ago. %s", victim, s.age(at), s.memoryAdvice(t.Node, limit, peak())),
 				Action: action(viewUsage, "stats", t.Service, "--since 1d"),
 			}
 		}
@@ -154,10 +159,11 @@ func (s Snapshot) oomProblem(tasks []swarm.Task, limit int64) (problem Problem, 
 }
 
 // memoryAdvice suggests a memory limit after an OOM kill. A limit hides how much the process wanted, so the
-// suggestion is half as much again. A higher limit would not help if it was the node that ran out.
-func (s Snapshot) memoryAdvice(id swarm.NodeID, limit int64) string {
+// suggestion is half as much again, or above the peak from before the limit. A higher limit would not help if it was
+// the node that ran out.
+func (s Snapshot) memoryAdvice(id swarm.NodeID, limit, peak int64) string {
 	node := s.node(id).Description
-	total, raised := node.Resources.Memory, limit+limit/2
+	total, raised := node.Resources.Memory, max(limit+limit/2, peak+peak/4)
 	switch {
 	case limit == 0 && total == 0:
 		return "Set a memory limit to protect the node's other services"

@@ -77,8 +77,9 @@ func TestAnOOMKillSuggestsALimitThatFitsTheNode(t *testing.T) {
 	node := swarm.Node{ID: "n1", Description: swarm.NodeDescription{Resources: swarm.Resources{Memory: 4 << 30}}}
 	s := Snapshot{Now: noon, Nodes: []swarm.Node{node}}
 	task := swarm.Task{Service: "shop/web", Node: "n1", Status: swarm.TaskStatus{LastOOMKill: noon.Add(-time.Minute)}}
-	for limit, want := range map[int64]string{256 << 20: "from 256.0MiB to 384M", 0: "one such as 2G", 3 << 30: "no room"} {
-		if problem, _ := s.oomProblem([]swarm.Task{task}, limit); !strings.Contains(problem.Text, want) {
+	peak := func() int64 { return 256 << 20 }
+	for limit, want := range map[int64]string{256 << 20: "from 256.0MiB to 384M", 64 << 20: "to 320M", 0: "one such as 2G", 3 << 30: "no room"} {
+		if problem, _ := s.oomProblem([]swarm.Task{task}, limit, peak); !strings.Contains(problem.Text, want) {
 			t.Errorf("with a limit of %d: got %q, want %q in it", limit, problem.Text, want)
 		}
 	}

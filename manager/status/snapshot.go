@@ -55,6 +55,9 @@ type Snapshot struct {
 
 	Disks map[swarm.NodeID]swarm.DiskUsage // of the nodes that were asked, and responded
 
+	// MemoryPeaks returns last week's peak of each service of a stack, in bytes. It is optional, and may ask the nodes.
+	MemoryPeaks func(swarm.StackRecord, *swarm.Stack) map[string]int64
+
 	Controllers []FailingController // by name; only the leader knows them
 	Receivers   []FailingReceiver   // likewise
 
