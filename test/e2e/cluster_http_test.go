@@ -4,13 +4,16 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
+	"github.com/gitswarm/gitswarm/internal/usage/chart"
 )
 
 // catchAllRoute matches every host name and does not redirect to HTTPS.
@@ -124,6 +127,12 @@ func TestFirstRouteServesHTTPS(t *testing.T) {
 	c.until("the access log has the requests to all nodes", func() bool {
 		return strings.Count(c.on(c.leader(), 0, "logs", "--access", "shop/web"), " GET http://"+name+"/cart ") == len(c.Hosts)
 	})
+	var stats struct{ Paths chart.StackPaths }
+	must(t, json.Unmarshal([]byte(c.on(c.leader(), 0, "stats", "shop/web", "--since", "1h", "-o", "json")), &stats))
+	isCart := func(p chart.PathUsage) bool { return p.Path == "GET /cart" && p.Requests >= uint64(len(c.Hosts)) }
+	if !slices.ContainsFunc(stats.Paths.Slowest, isCart) {
+		t.Errorf("paths = %+v, want the requests for /cart on all nodes", stats.Paths)
+	}
 	expect(t, "route check of the service", c.on(c.leader(), 0, "route", "check", name+"/cart"), "self-signed", "shop/web serves https://"+name+"/cart")
 	expect(t, "route check of an unknown host", c.on(c.leader(), 1, "route", "check", "nowhere.org"), "no route matches https://nowhere.org")
 

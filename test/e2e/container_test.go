@@ -157,6 +157,14 @@ func TestAContainerThatTakesTooMuchMemoryIsToldSo(t *testing.T) {
 	if web := totals()["web"]; web.OOMKills == 0 || web.Restarts != 1 || web.ReplicaPeak != 48<<20 {
 		t.Errorf("usage of web = %+v, want one restart after an OOM kill at its limit", web)
 	}
+
+	status, _ := w.Run(t.Context(), "status", "shop")
+	expect(t, "status", status, "raise its memory limit from 48.0MiB to 80M")
+	must(t, w.repo.Write(map[string]string{"shop/compose.yaml": `services:
+  web: {image: "` + w.Registry + `/app:v1", mem_limit: 32m}
+  other: {image: "` + w.Registry + `/app:v1"}
+`}))
+	expect(t, "the plan", w.run(0, "plan", w.repo.Work), "shop/compose.yaml:2", "a replica of web used 48.0MiB")
 }
 
 func TestStoppingSendsTheSignalAndKillsOnlyAfterTheGracePeriod(t *testing.T) {
