@@ -93,7 +93,7 @@ func rangeQuery(since, until time.Time) url.Values {
 // keepService removes the other services from a response.
 func keepService(out *chart.StackUsage, stack, service string) error {
 	if _, found := out.Range.Totals[service]; !found && len(out.Range.Totals) > 0 {
-		return fmt.Errorf("no usage of service %s/%s was recorded in that time; name one of these, without a replica's number: %s",
+		return fmt.Errorf("no usage is listed under %s/%s in that time; use one of the current names, without a replica's number: %s",
 			stack, service, status.FirstFew(slices.Sorted(maps.Keys(out.Range.Totals))))
 	}
 	maps.DeleteFunc(out.Services, func(name string, _ []usage.ServicePoint) bool { return name != service })
