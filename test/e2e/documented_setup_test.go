@@ -50,6 +50,9 @@ var (
 	initStaging    = []string{"spare$ gitswarm init --repo /srv/git/stacks.git --env staging --yes --wait"}
 )
 
+// earlierChange is the newest change of shop to which it can be rolled back.
+const earlierChange = "$(gitswarm stack history shop | awk '/ available / { print $1; exit }')"
+
 var applyPreview = []string{"propose", "gitswarm preview apply --name pr-42 --ref COMMIT --wait"}
 
 var commandSetups = []commandSetup{
@@ -83,8 +86,10 @@ var commandSetups = []commandSetup{
 	{prefix: "gitswarm cluster set --autolock=true", after: []string{"gitswarm cluster set --autolock=false"}},
 
 	{prefix: "gitswarm node rm", before: append(joinSpare, "spare$ gitswarm leave"), overrides: removedNode, after: removeSpare},
+	{prefix: "gitswarm node rm w2 --yes", before: append(joinSpare, "spare$ gitswarm leave"), overrides: map[string]string{"gitswarm": "soon gitswarm", "w2": "n5"}, after: removeSpare},
 	{prefix: "gitswarm node drain", after: []string{"gitswarm node activate w1 w2", "while gitswarm volume ls | grep -q 'moving to'; do sleep 0.1; done"}},
 	{prefix: "gitswarm plan --without zone=a", before: []string{"gitswarm node label w3 zone=a"}, after: []string{"gitswarm node label w3 zone-"}},
+	{prefix: "gitswarm plan --without zone=a --exit-code", anyExit: true, before: []string{"gitswarm node label w3 zone=a"}, after: []string{"gitswarm node label w3 zone-"}}, // w3 may have a volume
 	{prefix: "gitswarm node pause", after: []string{"gitswarm node activate w2"}},
 	{prefix: "gitswarm node promote", after: []string{"gitswarm node demote w2 w3"}},
 	{prefix: "gitswarm node demote", before: []string{"gitswarm node promote w2 w3"}, after: []string{"gitswarm node demote w2 w3"}},
@@ -103,11 +108,19 @@ var commandSetups = []commandSetup{
 		"printf 'LOG_LEVEL=info\\nDOMAIN=example.org\\n' | tee .env.preview > .env", "gitswarm var import shop .env",
 	}, after: []string{"rm .env .env.preview"}},
 
+	{prefix: "gitswarm var get", before: []string{"gitswarm var set shop DOMAIN=example.org"}, overrides: map[string]string{"DB_PASSWORD": "DOMAIN", "pr-42-shop": "shop"}},
+
+	{prefix: "gitswarm stats hello", overrides: map[string]string{"hello": "shop"}},
+	{prefix: "gitswarm stats shop --since c-17", overrides: map[string]string{"c-17": earlierChange}},
+	{prefix: "gitswarm stats --node m1", overrides: map[string]string{"m1": "n1"}},
+
 	{prefix: "gitswarm kv", before: []string{
 		"gitswarm kv set shop config/color blue", "gitswarm kv export shop | tee logo.png > keys.json",
 	}, overrides: map[string]string{"--cas 42": "--cas $(gitswarm kv ls shop config/color | awk 'NR == 2 {print $4}')"}},
 
 	{prefix: "gitswarm rollback", after: []string{"gitswarm retry shop --wait"}},
+	{prefix: "gitswarm rollback shop c-42", overrides: map[string]string{"c-42": earlierChange}, after: []string{"gitswarm retry shop --wait"}},
+	{prefix: "gitswarm rollback STACK ID", overrides: map[string]string{"ID": earlierChange}, after: []string{"gitswarm retry shop --wait"}},
 	{prefix: "gitswarm restart", after: []string{"gitswarm status shop --wait"}},
 	{prefix: "gitswarm canary promote", anyExit: true}, // shop has no canary; see TestRolloutsAreJudgedByRequests
 	{prefix: "gitswarm retry blog", before: []string{"fails"}},
@@ -156,6 +169,8 @@ var commandSetups = []commandSetup{
 	{prefix: "gitswarm cluster set --traefik-labels", after: []string{"gitswarm cluster set --traefik-labels=false"}},
 	{prefix: "gitswarm notify test", before: []string{"gitswarm notify add ops - < url"}},
 	{prefix: "gitswarm preview apply", before: []string{"propose"}},
+	{prefix: "gitswarm preview apply --name pr-$NUMBER", before: []string{"propose"}, overrides: map[string]string{"--image web": "--image shop/web"}}, // blog has a web too
+	{prefix: "gitswarm preview inspect pr-42", before: applyPreview, after: []string{"gitswarm preview rm pr-42"}},
 	{prefix: "gitswarm preview extend pr-42", before: applyPreview},
 	{prefix: "gitswarm run pr-42-shop", before: applyPreview, after: []string{"gitswarm preview rm pr-42"}},
 	{prefix: "gitswarm registry set docker.io", after: []string{"gitswarm registry logout docker.io"}},
@@ -183,6 +198,7 @@ var commandSetups = []commandSetup{
 	{prefix: "gitswarm backup download blog/uploads", before: []string{"gitswarm backup ls shop/data"}, overrides: map[string]string{"blog/uploads": "shop/data", "tar --zstd -t": "wc -c"}},                                     // a dump
 	{prefix: "gitswarm volume backup ", overrides: map[string]string{"gitswarm": "soon gitswarm"}},                                                                                                                               // the service must have been healthy for a while
 	{prefix: "gitswarm volume undo", before: []string{"soon gitswarm exec shop/db -- dd if=/dev/zero of=/data/old count=1", "soon gitswarm volume backup shop/data", "gitswarm volume restore shop/data", "gitswarm volume ls"}}, // an empty volume is not set aside
+	{prefix: "gitswarm volume open shop/uploads", overrides: map[string]string{"shop/uploads": "shop/data", "cat /uploads/logo.png": "ls /data"}},
 	{prefix: "gitswarm volume restore shop/data --file", before: []string{"gitswarm backup download shop/data -o shop.sql"}},
 	{prefix: "gitswarm volume restore", before: []string{"gitswarm backup ls shop/data"}},
 }
@@ -219,6 +235,14 @@ var skippedCommands = []struct {
 	{prefix: "gitswarm volume backup --cancel", reason: "needs a running backup; covered by backup_cancel_test.go"},
 	{prefix: "gitswarm volume backup shop/data --cancel", reason: "needs a running backup; covered by backup_cancel_test.go"},
 	{prefix: "gitswarm volume restore staging/", reason: "needs a second stack with the same service"},
+	{prefix: "gitswarm volume restore staging --from", reason: "needs a second stack with the same service; covered by make test-data"},
+	{prefix: "gitswarm volume open shop/data", reason: "needs a terminal or a real database; covered by make test-data"},
+	{prefix: "gitswarm volume open STACK/SERVICE.written", reason: "needs files that a change has discarded"},
+	{prefix: "gitswarm volume abandon PATH", reason: "needs a host directory that was lost"},
+	{prefix: "gitswarm rollback database", reason: "needs a move between two stacks; covered by test/operations"},
+	{prefix: "gitswarm stop database", reason: "same as rollback database"},
+	{prefix: "gitswarm retry database", reason: "same as rollback database"},
+	{prefix: "git commit --amend", reason: "needs an editor"},
 	{prefix: "gitswarm kv session rm", reason: "needs an application's session; covered by kv.txtar"},
 	{prefix: "gitswarm volume restore shop/data standby", reason: "needs a standby copy; covered by test/operations"},
 	{prefix: "gitswarm volume failover", reason: "needs a standby copy; covered by standby_test.go"},
