@@ -30,6 +30,7 @@ func TestFailedReleaseOnRealCluster(t *testing.T) {
 	v := l.visit(t, l.Hosts[1], "ana")
 	v.waitFor(".sites a", ":9000")
 	v.click("payments")
+	v.do(chromedp.Click(chromedp.CSS("h1 ~ .actions summary")))
 	v.click("Stop")
 	v.do(chromedp.Click(chromedp.CSS("dialog button.danger")))
 	l.awaitResponse(t, address+":9000", "no response")
@@ -58,7 +59,7 @@ func TestFailedReleaseOnRealCluster(t *testing.T) {
 	l.awaitResponse(t, address, "first")
 
 	v.click("Metrics")
-	v.awaitText("Latency (95th percentile)") // shown only if the nodes recorded the requests above
+	v.awaitText("95th percentile") // shown only if the nodes recorded the requests above
 	v.wait(operationTimeout, `/web [1-9][\d.]*[KM]iB\s/.test(document.body.innerText)`)
 	v.click("Nodes")
 	v.wait(operationTimeout, `[...document.querySelectorAll(".meters progress")].filter((bar) => bar.value > 0).length === 9`)
