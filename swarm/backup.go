@@ -23,6 +23,15 @@ type BackupPolicy struct {
 	Target      string        `cbor:"11,keyasint,omitempty"` // name of a BackupTarget, or NoBackupTarget; empty selects the default target
 	Incremental bool          `cbor:"12,keyasint,omitempty"` // file backups go into a restic repository on the target
 	Verify      DrillPolicy   `cbor:"13,keyasint,omitzero"`
+
+	Mask *MaskPolicy `cbor:"14,keyasint,omitempty" json:",omitempty"` // nil if the data has no masking
+}
+
+// MaskPolicy removes what other environments must not see from a scratch copy of a backup.
+type MaskPolicy struct {
+	Command []string `cbor:"1,keyasint,omitempty"` // runs in the copy's container; empty means the client of BackupPolicy.Type
+	File    string   `cbor:"2,keyasint,omitempty"` // path in the repository, for messages
+	Input   string   `cbor:"3,keyasint,omitempty"` // the text of File, which is the command's standard input
 }
 
 // Dumps reports whether backups are the output of a command, as opposed to an archive of files.
@@ -132,4 +141,7 @@ type BackupRequest struct {
 	Undo     string      `cbor:"22,keyasint,omitempty"` // with SwitchToStaged: see Staging.Undo
 
 	Directories []string `cbor:"23,keyasint,omitempty"` // with CompleteStaged: the top-level directories that are restored
+
+	Seed string   `cbor:"24,keyasint,omitempty"` // with KeepSeed and CopySeed: the AsideCopy.ID of the seed
+	From VolumeID `cbor:"25,keyasint,omitempty"` // with CopySeed: the volume that the seed belongs to
 }

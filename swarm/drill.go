@@ -16,6 +16,9 @@ type DrillHistory struct {
 	Restored time.Time `cbor:"1,keyasint,omitzero"`  // when a drill or a restore last succeeded
 	Image    string    `cbor:"2,keyasint,omitempty"` // of the service at that time, or at a later drill that failed or was inconclusive
 	Skipped  string    `cbor:"3,keyasint,omitempty"` // why the automatic drill that was due last gave no result
+
+	FailedSeed  string `cbor:"4,keyasint,omitempty" json:",omitempty"` // ID of the seed whose masking failed; empty once one succeeds
+	SeedProblem string `cbor:"5,keyasint,omitempty" json:",omitempty"` // why; it never quotes the command's output
 }
 
 // Drill is the result of restoring a backup into a scratch copy to check that it is usable.

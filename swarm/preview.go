@@ -18,6 +18,9 @@ type Preview struct {
 
 	IdleAfter time.Duration `cbor:"7,keyasint,omitempty"` // idle timeout after which it scales to zero until the next request; 0 means never
 	Idle      time.Time     `cbor:"8,keyasint,omitzero"`  // when it was scaled to zero; zero while it is running
+
+	// Rehearses names the preview whose commit this one tests on fresh data, if the cluster has created it for that.
+	Rehearses string `cbor:"9,keyasint,omitempty" json:",omitempty"`
 }
 
 // IsIdle reports whether the stack belongs to a preview that is scaled to zero until its next

@@ -123,6 +123,9 @@ type Staging struct {
 	Preview      string     `cbor:"63,keyasint,omitempty" json:",omitempty"` // StackRecord.LogKey of the preview that it fills, with which the previous data goes
 
 	Open bool `cbor:"40,keyasint,omitempty" json:",omitempty"` // with Drill: a user runs a command in the staged copy, and no result is recorded
+
+	// Seed is the AsideCopy.ID of the seed of Restore.Backup. A drill prepares it, and a restore copies it.
+	Seed string `cbor:"64,keyasint,omitempty" json:",omitempty"`
 }
 
 // RestoreFailure classifies a failed restore. It is empty for any other cause.
@@ -164,6 +167,9 @@ const (
 	CompleteStaged BackupTask = "complete"   // copy all but BackupRequest.Directories from the volume to the staged copy
 	ListAside      BackupTask = "list aside" // stream the volume's AsideCopy list
 	PackCopy       BackupTask = "pack copy"  // stream an archive of the copy whose ID is BackupRequest.ID
+
+	KeepSeed BackupTask = "keep seed" // set the staged copy aside as the volume's seed BackupRequest.Seed
+	CopySeed BackupTask = "copy seed" // create the staged copy from BackupRequest.Seed, or empty if there is none
 )
 
 // UploadedFiles takes the place of the digest of an archive's files if a user has uploaded the archive.

@@ -100,8 +100,17 @@ type SourceStatus struct {
 
 	Rules *DeployRules `cbor:"240,keyasint,omitempty"` // as of Head; nil if there are none
 
+	Refresh Refresh `cbor:"261,keyasint,omitzero" json:",omitzero"` // as of Head
+
 	Refused       []Revision `cbor:"210,keyasint,omitempty"` // recent commits that were refused as a whole, newest last
 	RefusedReason string     `cbor:"211,keyasint,omitempty"` // of the last of Refused; empty once a later commit was accepted
+}
+
+// Refresh replaces the data of an environment with that of another on a schedule.
+type Refresh struct {
+	From     string `cbor:"1,keyasint,omitempty"` // name of the environment; empty if there is no refresh
+	Schedule string `cbor:"2,keyasint,omitempty"` // cron expression
+	TimeZone string `cbor:"3,keyasint,omitempty"` // of Schedule; empty means UTC
 }
 
 // Removal is what one commit took away.

@@ -115,6 +115,7 @@ const (
 	AsideDeleted  AsideReason = "deleted"  // or released, or given up for a copy on another node
 	AsideReplaced AsideReason = "replaced" // by a restore or an undo
 	AsideStandby  AsideReason = "standby"  // a standby copy that was no longer needed
+	AsideSeed     AsideReason = "seed"     // a backup that was loaded, and perhaps masked, for other environments
 	// AsideEmpty replaces the reason of a copy without files. A node lists those on request, but does not report them.
 	AsideEmpty AsideReason = "empty"
 )

@@ -26,6 +26,7 @@ type RestoreRequest struct {
 	OnlyIfLost   bool // see swarm.Staging
 	SkipPreStart bool // see swarm.Staging
 	AllowPreview bool // Volume may belong to a preview while From is another volume
+	Mask         bool // the backup of From passes through that volume's masking; see package seeding
 }
 
 // AsideRequest selects data of a volume that nodes have set aside.

@@ -37,6 +37,7 @@ type StackRestoreRequest struct {
 	SkipVerify   bool
 	SkipPreStart bool
 	AllowPreview bool
+	Mask         bool // see RestoreRequest
 	DryRun       bool
 }
 

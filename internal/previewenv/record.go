@@ -26,12 +26,20 @@ type Record struct {
 	Request Request        `cbor:"3,keyasint,omitzero"`
 	Change  changelog.ID   `cbor:"4,keyasint,omitempty"` // the newest that deployed the request
 	Access  Access         `cbor:"5,keyasint,omitzero"`
+
+	Data      Data      `cbor:"6,keyasint,omitzero"`
+	Rehearsal Rehearsal `cbor:"7,keyasint,omitzero"`
 }
 
 // Request is what a preview should run. All of its stacks come from one commit.
 type Request struct {
 	Revision swarm.Revision `cbor:"1,keyasint,omitempty"`
 	Members  []Member       `cbor:"2,keyasint,omitempty"` // sorted by stack
+
+	// DataFrom is the source whose backups seed new volumes. It is empty if they start empty.
+	DataFrom swarm.SourceID `cbor:"3,keyasint,omitempty"`
+	// Untrusted means that the settings ask for data, but the commit may come from a fork.
+	Untrusted bool `cbor:"4,keyasint,omitempty"`
 }
 
 // Member is the request for one stack.
@@ -43,6 +51,8 @@ type Member struct {
 
 	Was   swarm.StackName   `cbor:"5,keyasint,omitempty"` // its x-gitswarm.was
 	After []swarm.StackName `cbor:"6,keyasint,omitempty"` // the members that it deploys after
+
+	VolumesWere map[string]swarm.VolumeID `cbor:"7,keyasint,omitempty"` // x-gitswarm.was by volume, with the commit's stack names
 }
 
 // Member returns the request for a stack of the commit.
@@ -83,12 +93,14 @@ type Preview struct {
 	Request       Request
 	Change        changelog.ID
 	Access        Access
+	Data          Data
+	Rehearsal     Rehearsal
 	Stacks        []swarm.StackRecord // sorted by name, without those that are being removed
 }
 
 // Record returns the stored form of the preview.
 func (p Preview) Record() Record {
-	return Record{Source: p.Source, Name: p.Name, Request: p.Request, Change: p.Change, Access: p.Access}
+	return Record{Source: p.Source, Name: p.Name, Request: p.Request, Change: p.Change, Access: p.Access, Data: p.Data, Rehearsal: p.Rehearsal}
 }
 
 // DeployRules returns the order in which the preview's stacks deploy.
@@ -130,6 +142,7 @@ func Join(stacks []swarm.StackRecord, stored func(swarm.SourceID, string) (Recor
 	for i := range all {
 		if record, found := stored(all[i].Source, all[i].Name); found {
 			all[i].Request, all[i].Change, all[i].Access = record.Request, record.Change, record.Access
+			all[i].Data, all[i].Rehearsal = record.Data, record.Rehearsal
 		}
 	}
 	slices.SortFunc(all, func(a, b Preview) int { return cmp.Or(cmp.Compare(a.Source, b.Source), cmp.Compare(a.Name, b.Name)) })

@@ -38,7 +38,13 @@ type State struct {
 	Why   string // may quote a container's output, so it is not for the forge or for visitors
 }
 
-// State derives the state of the preview from its stacks.
+// The causes that only a preview has.
+const (
+	LoadingData changelog.Cause = "loading-data"
+	NoData      changelog.Cause = "no-data" // State.Why is a Volume.Reason, so it may be published
+)
+
+// State derives the state of the preview from its stacks and its data.
 func (p Preview) State() (state State) {
 	for i, stack := range p.Stacks {
 		own := StateOf(stack)
@@ -50,6 +56,11 @@ func (p Preview) State() (state State) {
 			state = own
 		}
 		state.Serving = serving
+	}
+	if failed := p.Data.In(LoadFailed); len(failed) > 0 {
+		state.Phase, state.Cause, state.Why = Failed, NoData, failed[0].Reason
+	} else if len(p.Data.In(Loading)) > 0 && state.Phase != Building && state.Cause != changelog.BuildFailed {
+		state.Phase, state.Cause, state.Why = Starting, LoadingData, "its data is being loaded"
 	}
 	return state
 }

@@ -200,6 +200,8 @@ func (ch *change) command(c Command) error {
 		return nil
 	case c.SetPreviewAccess != nil:
 		return ch.setPreviewAccess(*c.SetPreviewAccess)
+	case c.UpdatePreview != nil:
+		return ch.updatePreview(*c.UpdatePreview)
 	case c.NoteInputs != nil:
 		ch.noteInputs(*c.NoteInputs)
 		return nil

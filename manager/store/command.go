@@ -91,6 +91,7 @@ type Command struct {
 	SetIdle *SetIdle `cbor:"200,keyasint,omitempty"` // the leader, or for whom a preview is to start again
 
 	SetPreviewAccess *previewenv.AccessUpdate `cbor:"500,keyasint,omitempty"` // operator, or the leader
+	UpdatePreview    *previewenv.Update       `cbor:"501,keyasint,omitempty"` // the leader, or an operator's reset
 
 	AdoptVolume *AdoptVolume `cbor:"160,keyasint,omitempty"` // operator
 

@@ -453,6 +453,14 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.Review]("Last"):           previewenv.Level,
 		fieldOf[swarm.Review]("Status"):         previewenv.Level,
 
+		fieldOf[Command]("UpdatePreview"):          previewenv.Level,
+		fieldOf[swarm.Preview]("Rehearses"):        previewenv.Level,
+		fieldOf[swarm.BackupPolicy]("Mask"):        previewenv.Level,
+		fieldOf[swarm.Staging]("Seed"):             previewenv.Level,
+		fieldOf[swarm.DrillHistory]("FailedSeed"):  previewenv.Level,
+		fieldOf[swarm.DrillHistory]("SeedProblem"): previewenv.Level,
+		fieldOf[swarm.SourceStatus]("Refresh"):     previewenv.Level,
+
 		// These are only in snapshots.
 		fieldOf[meta]("Audits"):                        swarm.VariablesLevel,
 		fieldOf[row]("Registry"):                       8,

@@ -38,7 +38,7 @@ func (v *View) PreviewRecord(source swarm.SourceID, name string) (previewenv.Rec
 // putPreviewRequest stores the request that a command's stacks were rendered from.
 func (ch *change) putPreviewRequest(next previewenv.Record) {
 	old, _ := ch.view().PreviewRecord(next.Source, next.Name)
-	next.Change, next.Access = old.Change, old.Access
+	next.Change, next.Access, next.Data, next.Rehearsal = old.Change, old.Access, old.Data, old.Rehearsal
 	put(ch.txn, tablePreviews, next)
 	ch.dropPreviewIfEmpty(next.Source, next.Name)
 }
@@ -69,6 +69,18 @@ func (ch *change) setPreviewAccess(update previewenv.AccessUpdate) error {
 	}
 	preview.Access = update.Access
 	put(ch.txn, tablePreviews, preview.Record())
+	for _, stack := range preview.Stacks {
+		ch.marks.stack(stack.Name)
+	}
+	return nil
+}
+
+func (ch *change) updatePreview(update previewenv.Update) error {
+	preview, found := ch.view().PreviewEnvironment(update.Source, update.Name)
+	if !found {
+		return fmt.Errorf("update preview %q: %w", update.Name, ErrNotFound)
+	}
+	put(ch.txn, tablePreviews, update.Apply(preview.Record()))
 	for _, stack := range preview.Stacks {
 		ch.marks.stack(stack.Name)
 	}
