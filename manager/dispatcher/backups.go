@@ -223,5 +223,18 @@ func exitError(code int, stderr []byte) error {
 	if text == "" && code == killed {
 		text = "it was killed, because its container was stopped or ran out of memory"
 	}
-	return fmt.Errorf("the command exited with %d: %s", code, cmp.Or(text, "no error output"))
+	return commandError{code, cmp.Or(text, "no error output")}
 }
+
+// commandError is a command's non-zero exit.
+type commandError struct {
+	code   int
+	stderr string
+}
+
+func (e commandError) Error() string {
+	return fmt.Sprintf("the command exited with %d: %s", e.code, e.stderr)
+}
+
+// ExitCode lets a caller report the failure without the command's output.
+func (e commandError) ExitCode() int { return e.code }
