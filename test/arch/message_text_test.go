@@ -15,7 +15,7 @@ var textReaders = map[string][]string{
 		"daemon/doctor/checks.go:mendCrun", "gitsync/compose/", "gitsync/lfs_ssh.go", "gitsync/ssh.go",
 		"internal/cli/machine/ssh.go", "internal/cli/version_skew.go", "internal/util/envfile/",
 		"manager/certificates/failure.go", "manager/forge/request.go", "manager/registry/explain.go", "nodeagent/runtime/",
-		"policy/compile.go", "policy/rulefile/parse.go", "swarm/template_exec.go",
+		"policy/compile.go", "policy/rulefile/parse.go", "swarm/template_exec.go", "manager/internal/dbdump/mask.go",
 	},
 	"releases have stored or sent nothing but the text": {
 		"internal/approval/legacy.go", "internal/crash/report.go:List", "internal/migrate/cutover/cause.go:legacyCause",
