@@ -22,6 +22,7 @@ var (
 		directoryStore
 		containerHost
 		volumeStore
+		seedStore
 		volumeCopies
 		asideReader
 		usageMeter
@@ -40,6 +41,7 @@ type extendedRuntime struct {
 	directoryStore
 	containerHost
 	volumeStore
+	seedStore
 
 	// These are nil for a minimal Runtime, because no stand-in would be safe.
 	copies volumeCopies
@@ -54,6 +56,7 @@ func extendRuntime(r Runtime) extendedRuntime {
 	m := minimal{r}
 	return extendedRuntime{
 		extend[containerExtras](r, m), extend[directoryStore](r, m), extend[containerHost](r, m), extend[volumeStore](r, m),
+		extend[seedStore](r, m),
 		extend[volumeCopies](r, nil), extend[imageStore](r, nil), extend[blobStore](r, nil), extend[leaseEnforcer](r, nil),
 		extend[asideReader](r, nil), extend[usageMeter](r, nil),
 	}
@@ -137,6 +140,13 @@ func (minimal) SwitchToStaged(context.Context, swarm.VolumeID, string, swarm.Vol
 	return errUnsupported
 }
 func (minimal) CompleteStaged(context.Context, swarm.VolumeID, string, []string) error {
+	return errUnsupported
+}
+func (minimal) FreeSeeds(int64) ([]swarm.AsideCopy, error) { return nil, nil }
+func (minimal) KeepSeed(context.Context, swarm.VolumeID, string, string) error {
+	return errUnsupported
+}
+func (minimal) CopySeed(context.Context, swarm.VolumeID, string, swarm.VolumeID, string) error {
 	return errUnsupported
 }
 func (minimal) DiscardStaged(context.Context, swarm.VolumeID, string, swarm.VolumeStamp) error {

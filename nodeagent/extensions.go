@@ -68,6 +68,13 @@ type volumeStore interface {
 	FreeAside(needed func(swarm.AsideCopy) bool) ([]swarm.AsideCopy, error)
 }
 
+// seedStore keeps the seeds that other environments start with.
+type seedStore interface {
+	KeepSeed(ctx context.Context, id swarm.VolumeID, restore, seed string) error
+	CopySeed(ctx context.Context, id swarm.VolumeID, restore string, from swarm.VolumeID, seed string) error
+	FreeSeeds(incoming int64) ([]swarm.AsideCopy, error)
+}
+
 // asideReader reads the data that is set aside.
 type asideReader interface {
 	MeasureAside(context.Context) error

@@ -88,10 +88,11 @@ func (a *Agent) removeImages(ctx context.Context, store imageStore, pick func(sw
 }
 
 // collectImages removes unused images that are past the retention period. It also removes newer
-// unused images until the disk has room for the given number of incoming bytes. The build cache goes
-// before those. It reports whether it removed anything.
+// unused images until the disk has room for the given number of incoming bytes. Seeds and the build
+// cache go before those. It reports whether it removed anything.
 func (a *Agent) collectImages(ctx context.Context, store imageStore, incoming int64) bool {
-	freed := a.config.Builder.freeCache(func() bool { return store.DiskPressure(incoming) })
+	freed := a.freeSeeds(incoming)
+	freed = a.config.Builder.freeCache(func() bool { return store.DiskPressure(incoming) }) || freed
 	removed, err := a.removeImages(ctx, store, func(image swarm.NodeImage) bool {
 		return image.Use == swarm.ImageUnused && (time.Since(image.LastUsed) > imageRetention || store.DiskPressure(incoming))
 	})

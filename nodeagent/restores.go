@@ -21,6 +21,10 @@ func (a *Agent) swapVolume(ctx context.Context, request swarm.BackupRequest) err
 		return volumes.CompleteStaged(ctx, request.Volume, request.ID, request.Directories)
 	case swarm.DiscardStaged:
 		return volumes.DiscardStaged(ctx, request.Volume, request.ID, request.Stamp)
+	case swarm.KeepSeed:
+		return volumes.KeepSeed(ctx, request.Volume, request.ID, request.Seed)
+	case swarm.CopySeed:
+		return volumes.CopySeed(ctx, request.Volume, request.ID, request.From, request.Seed)
 	case swarm.SetAside:
 		return volumes.SetAside(ctx, request.Volume, request.ID)
 	case swarm.PutBack:

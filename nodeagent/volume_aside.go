@@ -16,6 +16,7 @@ func (a *Agent) expireAside() {
 	if err := a.runtime.ForgetRetired(time.Now().Add(-swarm.SetAsideFor)); err != nil {
 		a.log.Error("failed to remove the data of deleted volumes", "err", err)
 	}
+	a.freeSeeds(0)
 	deleted, err := a.runtime.FreeAside(a.mayPutBack)
 	for _, c := range deleted {
 		a.log.Warn("deleted data that was set aside, because the disk is almost full", "volume", c.Volume, "set_aside", c.Since)
@@ -23,6 +24,20 @@ func (a *Agent) expireAside() {
 	if err != nil {
 		a.log.Error("failed to free the space of data that was set aside", "err", err)
 	}
+}
+
+// freeSeeds deletes seeds until the disk has room for the given number of incoming bytes, and reports whether it
+// deleted any. They go before anything else, because production does not need them.
+func (a *Agent) freeSeeds(incoming int64) bool {
+	deleted, err := a.runtime.FreeSeeds(incoming)
+	for _, c := range deleted {
+		a.log.Warn("deleted a seed, because the disk is low on space", "volume", c.Volume, "seed", c.ID, "bytes", c.Size)
+		poke(a.stamps.changed)
+	}
+	if err != nil {
+		a.log.Error("failed to free the space of seeds", "err", err)
+	}
+	return len(deleted) > 0
 }
 
 // measureAside adds sizes to the report until ctx is done. That reads whole trees, so a scan cannot do it.

@@ -67,11 +67,16 @@ func (s *imageStore) statDisk() (fs unix.Statfs_t, err error) {
 	return fs, err
 }
 
-// underPressure applies the thresholds to fs. As in df(1), blocks reserved for root count as
-// neither used nor free.
-func underPressure(fs unix.Statfs_t, incoming int64) bool {
+// spaceReserve returns the free bytes below which fs is under pressure. As in df(1), blocks reserved for
+// root count as neither used nor free.
+func spaceReserve(fs unix.Statfs_t) int64 {
 	free, used := int64(fs.Bavail)*fs.Bsize, int64(fs.Blocks-fs.Bfree)*fs.Bsize
-	if free-incoming < max(minFreeBytes, (free+used)/100*minFreePercent) {
+	return max(minFreeBytes, (free+used)/100*minFreePercent)
+}
+
+// underPressure applies the thresholds to fs.
+func underPressure(fs unix.Statfs_t, incoming int64) bool {
+	if int64(fs.Bavail)*fs.Bsize-incoming < spaceReserve(fs) {
 		return true
 	}
 	return fs.Ffree < fs.Files/100*minFreeInodePercent // Files is 0 if inodes are unlimited

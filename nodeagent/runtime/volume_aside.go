@@ -18,7 +18,7 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// The name of a copy in asideDir is one of these prefixes and a time, or else the ID of a restore.
+// The name of a copy in asideDir is one of these prefixes and a time, a seed's ID, or else the ID of a restore.
 const (
 	retiredPrefix     = "released-"
 	standbyPrefix     = "standby-"
@@ -40,7 +40,9 @@ type asideSize struct {
 	taken time.Time
 }
 
-func (e asideEntry) key() string { return string(e.Volume) + "/" + e.ID }
+func (e asideEntry) key() string { return asideKey(e.Volume, e.ID) }
+
+func asideKey(id swarm.VolumeID, name string) string { return string(id) + "/" + name }
 
 // asideEntries returns what is set aside, newest first.
 func (v *volumeStore) asideEntries() ([]asideEntry, error) {
@@ -71,6 +73,9 @@ func (v *volumeStore) asideEntries() ([]asideEntry, error) {
 		found, readErr := readVolumeDir(id, dir)
 		entry.Stamp, entry.Slots = found.stamp(), found.Slots
 		entry.exists, entry.hasFiles = found.exists, readErr != nil || found.exists && !found.empty
+		if isSeed(entry.ID) { // it stays a seed even if it has no files
+			entry.Reason, entry.Since, entry.hasFiles = swarm.AsideSeed, time.Unix(stat.Mtim.Unix()).UTC(), entry.hasFiles || found.exists
+		}
 		entries = append(entries, entry)
 	}
 	slices.SortStableFunc(entries, func(a, b asideEntry) int { return b.Since.Compare(a.Since) })
@@ -113,7 +118,7 @@ func (v *volumeStore) MeasureAside(ctx context.Context) error {
 			return ctx.Err()
 		}
 		measured := asideSize{bytes: max(size, 1)}
-		if failed == nil && entry.Reason == swarm.AsideDeleted {
+		if failed == nil && (entry.Reason == swarm.AsideDeleted || entry.Reason == swarm.AsideSeed) {
 			measured.taken = changed
 		} else if !errors.Is(failed, fs.ErrNotExist) { // it was deleted or brought back meanwhile
 			err = errors.Join(err, failed)
@@ -139,6 +144,11 @@ func (v *volumeStore) PackAside(ctx context.Context, id swarm.VolumeID, name str
 	if !pathExists(filepath.Join(path, dataDir)) {
 		return "", fmt.Errorf("copy %s of volume %s has expired or was brought back", name, id.Shown())
 	}
+	if isSeed(name) {
+		if err := renewSeed(path); err != nil {
+			return "", err
+		}
+	}
 	sum, err := archive.Pack(ctx, path, to, nil)
 	return sum.Digest, err
 }
@@ -158,8 +168,9 @@ func (v *volumeStore) RetireVolume(ctx context.Context, id swarm.VolumeID) error
 	return v.RemoveVolume(ctx, id) // only empty directories remain
 }
 
-// ForgetRetired deletes the contents of volumes that were retired before the given time. What a
-// restore has set aside is deleted on the managers' request instead, once the restore has ended.
+// ForgetRetired deletes the contents of volumes that were retired, and the seeds that were last used,
+// before the given time. What a restore has set aside is deleted on the managers' request instead, once the
+// restore has ended.
 func (v *volumeStore) ForgetRetired(before time.Time) error {
 	entries, err := v.asideEntries()
 	for _, entry := range entries {
@@ -190,8 +201,8 @@ func (v *volumeStore) ForgetAside(id swarm.VolumeID, name string) error {
 // returns them. The needed function protects copies that a restore may have to put back.
 func (v *volumeStore) FreeAside(needed func(swarm.AsideCopy) bool) (deleted []swarm.AsideCopy, err error) {
 	return v.freeAside(needed, func() bool {
-		var stat unix.Statfs_t
-		return unix.Statfs(filepath.Join(v.config.Dir, "volumes"), &stat) == nil && isShort(stat)
+		disk, err := v.statVolumes()
+		return err == nil && isShort(disk)
 	})
 }
 

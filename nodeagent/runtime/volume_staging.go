@@ -41,6 +41,9 @@ func (v *volumeStore) SwitchToAside(ctx context.Context, id swarm.VolumeID, rest
 	if err != nil {
 		return err
 	}
+	if isSeed(from) {
+		return fmt.Errorf("%s is a seed, which may be masked, and cannot replace the data of volume %s", from, id.Shown())
+	}
 	return v.switchTo(ctx, id, restore, aside, stamp)
 }
 
@@ -176,6 +179,11 @@ func sealStaged(dir string, id swarm.VolumeID, stamp swarm.VolumeStamp) error {
 	if err := atomicfile.WriteJSON(filepath.Join(dir, stampFile), newDiskStamp(stamp), atomicfile.Options{}); err != nil {
 		return err
 	}
+	return syncFileSystem(dir)
+}
+
+// syncFileSystem flushes the file system that holds dir, which is faster than flushing a tree file by file.
+func syncFileSystem(dir string) error {
 	file, err := os.Open(dir)
 	if err != nil {
 		return err

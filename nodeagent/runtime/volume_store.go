@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/gitswarm/gitswarm/internal/testhook"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -18,6 +20,7 @@ type standaloneVolumes struct{ *volumeStore }
 
 func openStandaloneVolumes(dir string, list func(context.Context) ([]Observed, error)) (any, error) {
 	store := &volumeStore{paths: paths{Config{Dir: dir}}, log: slog.New(slog.DiscardHandler), list: list}
+	store.simulatedDisk = &unix.Statfs_t{Bsize: 1 << 20, Blocks: 1 << 20, Bfree: 1 << 20, Bavail: 1 << 20} // whatever the host has free
 	return standaloneVolumes{store}, os.MkdirAll(filepath.Join(dir, "volumes"), 0o711)
 }
 

@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -38,6 +39,9 @@ type volumeStore struct {
 	locks locker.Locker // by path: held while a volume is filled
 
 	asideSizes sync.Map // asideSize by asideEntry.key
+
+	copying       atomic.Int64   // total size of the seeds that are being copied
+	simulatedDisk *unix.Statfs_t // in tests, what statVolumes returns
 }
 
 // Volume is a named volume on this node.

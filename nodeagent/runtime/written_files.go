@@ -114,10 +114,13 @@ func linkOrCopy(from, to string) error {
 	return errors.Join(err, target.Chown(int(owner.Uid), int(owner.Gid)), target.Close(), os.Chtimes(to, info.ModTime(), info.ModTime()))
 }
 
-// reportRank puts written files last among set-aside copies. Each deployment may add some, and they must
-// not push the copies of volumes out of a report.
+// reportRank puts seeds and then written files last among set-aside copies. Each deployment may add some, and
+// they must not push the copies of volumes out of a report.
 func reportRank(c swarm.AsideCopy) int {
 	if strings.HasSuffix(string(c.Volume), hostdir.WrittenSuffix) {
+		return 2
+	}
+	if c.Reason == swarm.AsideSeed {
 		return 1
 	}
 	return 0

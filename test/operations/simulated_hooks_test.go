@@ -38,13 +38,16 @@ type volumeStore interface {
 	CheckUnused(ctx context.Context, id swarm.VolumeID) error
 	CompleteStaged(ctx context.Context, id swarm.VolumeID, restore string, restored []string) error
 	CopyHostDirectory(ctx context.Context, stack swarm.StackName, c hostmounts.Seed) error
+	CopySeed(ctx context.Context, id swarm.VolumeID, restore string, from swarm.VolumeID, seed string) error
 	CreateVolume(id swarm.VolumeID) (path string, err error)
 	DiscardStaged(ctx context.Context, id swarm.VolumeID, restore string, stamp swarm.VolumeStamp) error
 	EachDataDir(visit func(kind swarm.DataKind, id swarm.VolumeID, dir string))
 	ForgetAside(id swarm.VolumeID, name string) error
 	ForgetRetired(before time.Time) error
 	FreeAside(needed func(swarm.AsideCopy) bool) (deleted []swarm.AsideCopy, err error)
+	FreeSeeds(incoming int64) ([]swarm.AsideCopy, error)
 	InstallVolume(id swarm.VolumeID, dir string) error
+	KeepSeed(ctx context.Context, id swarm.VolumeID, restore, seed string) error
 	MeasureAside(ctx context.Context) error
 	MeasureLineage(ctx context.Context, id swarm.TaskID) (int64, error)
 	MeasureVolume(ctx context.Context, id swarm.VolumeID) (size, free int64, err error)
