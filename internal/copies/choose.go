@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/gitswarm/gitswarm/swarm"
@@ -36,7 +37,7 @@ func (l List) ForRestore(now time.Time) (Copy, error) {
 	if l.Intact() {
 		return l.ForBackup(now)
 	}
-	c, err := l.Where(func(c Copy) bool { return c.Kind != Live && c.Defect == Intact }).beforeEmptyStart(now)
+	c, err := l.WithoutSeeds().Where(func(c Copy) bool { return c.Kind != Live && c.Defect == Intact }).beforeEmptyStart(now)
 	if err == nil {
 		return c, nil
 	}
@@ -105,7 +106,7 @@ func (l List) Named(id string, node swarm.NodeID) List {
 // returns only the newest that is reachable and the newest that is not.
 func (l List) NewerThan(c Copy) (newer List) {
 	listed := make(map[bool]bool)
-	for _, other := range l.OfSlots(c.Slots) {
+	for _, other := range l.WithoutSeeds().OfSlots(c.Slots) {
 		switch {
 		case other.ID == c.ID && other.Node == c.Node:
 			return newer
@@ -145,6 +146,9 @@ func Describe(id string) string {
 		return "an uploaded file"
 	case Pending:
 		return "the data that is still to be set aside"
+	}
+	if strings.HasPrefix(id, string(Seed)+"-") {
+		return "the seed " + id
 	}
 	return "the data set aside as " + id
 }

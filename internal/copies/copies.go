@@ -25,10 +25,14 @@ const (
 	Moved   Kind = "moved"   // left on the source node by a move
 	Aside   Kind = "aside"   // deleted or replaced, and kept for swarm.SetAsideFor
 	Backup  Kind = "backup"  // on a node, in a bucket, or both
+
+	// Seed is a backup that was loaded, and perhaps masked, for other environments to start with. It is listed,
+	// but it is no copy of the volume's own data: see List.WithoutSeeds.
+	Seed Kind = "seed"
 )
 
 // kinds orders copies whose data is equally old: the ones that are cheaper to use come first.
-var kinds = []Kind{Live, Found, Standby, Moved, Aside, Backup}
+var kinds = []Kind{Live, Found, Standby, Moved, Aside, Backup, Seed}
 
 // Defect is a reason not to choose a copy unless a user names it.
 type Defect string
@@ -93,9 +97,9 @@ type State struct {
 	Abandoned []Abandonment // only Awaiting needs them
 }
 
-// Of returns every copy of a volume, the newest data first. It leaves out what never held the data,
-// such as a failed backup or a standby copy before its first sync, and what was on a removed node. The
-// exception is the live copy, whose record stays until the volume is recovered or abandoned.
+// Of returns every copy of a volume, the newest data first, and then its seeds. It leaves out what never held
+// the data, such as a failed backup or a standby copy before its first sync, and what was on a removed
+// node. The exception is the live copy, whose record stays until the volume is recovered or abandoned.
 func Of(volume swarm.VolumeID, s State) List {
 	s.Records = slices.DeleteFunc(slices.Clone(s.Records), func(v swarm.KeptVolume) bool { return v.ID != volume })
 	list := slices.Concat(s.recorded(), s.found(volume), s.aside(volume), s.backups(volume))
@@ -107,6 +111,9 @@ func Of(volume swarm.VolumeID, s State) List {
 				return -1
 			}
 			return 1
+		}
+		if a.Kind != b.Kind && (a.Kind == Seed || b.Kind == Seed) { // the data of a seed is older than its Taken
+			return a.rank() - b.rank()
 		}
 		return cmp.Or(b.Taken.Compare(a.Taken), a.rank()-b.rank(),
 			cmp.Compare(b.Stamp.Generation, a.Stamp.Generation), cmp.Compare(b.ID, a.ID))
@@ -274,6 +281,8 @@ func (s State) aside(volume swarm.VolumeID) (list List) {
 			switch a.Reason {
 			case swarm.AsideEmpty:
 				c.Defect = Empty
+			case swarm.AsideSeed:
+				c.Kind = Seed
 			case swarm.AsideStandby: // a node with an older build does not report the last sync
 				c.Taken = cmp.Or(a.Taken, a.Stamp.Since)
 			}

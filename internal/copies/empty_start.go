@@ -51,7 +51,7 @@ func (l List) Awaiting(slot int, s State) List {
 	if slices.ContainsFunc(inUse, has) {
 		return nil
 	}
-	return l.Where(func(c Copy) bool {
+	return l.WithoutSeeds().Where(func(c Copy) bool {
 		ofOtherReplica := !has(c) || c.Slots == "" && (len(inUse) > 0 || slot > 1)
 		// A local cluster ends with its last project, and takes the record of `down --volumes` with it.
 		givenUp := s.isAbandoned(c, slot) || c.Kind == Aside && s.Cluster.Settings.Local

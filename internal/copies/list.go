@@ -19,6 +19,9 @@ func (l List) OfKind(kinds ...Kind) List {
 	return l.Where(func(c Copy) bool { return slices.Contains(kinds, c.Kind) })
 }
 
+// WithoutSeeds returns the copies that could become the volume's data. A seed cannot, because it may be masked.
+func (l List) WithoutSeeds() List { return l.Where(func(c Copy) bool { return c.Kind != Seed }) }
+
 // OfSlots returns the copies that hold data of any of the slots, or all copies if there are no slots.
 func (l List) OfSlots(slots swarm.SlotSet) List {
 	return l.Where(func(c Copy) bool { return slots == "" || c.Slots == "" || c.Slots.Overlaps(slots) })

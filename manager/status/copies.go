@@ -14,7 +14,7 @@ import (
 type VolumeCopy struct {
 	Volume   string `json:"volume"`
 	ID       string `json:"id" doc:"selects the copy in a restore"`
-	Kind     string `json:"kind" enum:"live,found,standby,moved,aside,backup"`
+	Kind     string `json:"kind" enum:"live,found,standby,moved,aside,backup,seed" doc:"a seed is a loaded and perhaps masked backup that other environments start with; it cannot be restored"`
 	Node     string `json:"node,omitempty" doc:"absent for a backup that is only on a backup target"`
 	Hostname string `json:"hostname,omitempty"`
 	Target   string `json:"target,omitempty" doc:"backup target that has the copy"`
@@ -36,7 +36,7 @@ type VolumeCopy struct {
 	Awaited   bool   `json:"awaited,omitempty" doc:"it keeps replicas without live data from starting empty"`
 }
 
-// CopiesOf returns the copies of a volume, the newest data first. The volume may have been deleted.
+// CopiesOf returns the copies of a volume, the newest data first, and then its seeds. The volume may have been deleted.
 func (s Snapshot) CopiesOf(id swarm.VolumeID) []VolumeCopy {
 	list, views := s.copiesOf(id), []VolumeCopy{}
 	awaited := s.awaitedVolume(id).copies
@@ -46,7 +46,7 @@ func (s Snapshot) CopiesOf(id swarm.VolumeID) []VolumeCopy {
 			needed = append(needed, best)
 		}
 	}
-	for _, c := range list {
+	for _, c := range copies.Of(id, s.dataState(id, s.backupsOf(id))) {
 		view := VolumeCopy{
 			Volume: s.shown(id), ID: c.ID, Kind: string(c.Kind), Node: string(c.Node), Hostname: s.listedHostname(c.Node),
 			Target: c.Target, Where: s.where(c), Replicas: string(c.Slots),
@@ -72,11 +72,12 @@ func (s Snapshot) CopiesOn(node swarm.NodeID) []VolumeCopy {
 	return views
 }
 
-// copiesOf returns the list of a volume's copies. Its cost does not grow with the number of volumes.
+// copiesOf returns the list of a volume's copies, without seeds: those neither protect data nor are ever advised.
+// Its cost does not grow with the number of volumes.
 func (s Snapshot) copiesOf(id swarm.VolumeID) copies.List { return s.copiesWith(id, s.backupsOf(id)) }
 
 func (s Snapshot) copiesWith(id swarm.VolumeID, backups []swarm.Backup) copies.List {
-	return copies.Of(id, s.dataState(id, backups))
+	return copies.Of(id, s.dataState(id, backups)).WithoutSeeds()
 }
 
 func (s Snapshot) dataState(id swarm.VolumeID, backups []swarm.Backup) copies.State {

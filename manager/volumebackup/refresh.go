@@ -70,7 +70,7 @@ func checkUnread(view *store.View, volume swarm.VolumeID, unread []backuptarget.
 		names = append(names, u.Target)
 	}
 	state := view.DataState(volume)
-	all := copies.Of(volume, state)
+	all := copies.Of(volume, state).WithoutSeeds()
 	list := all.Where(func(c copies.Copy) bool {
 		return c.Readable() && (c.Kind == copies.Backup || c.Kind != copies.Live && !all.Intact())
 	})

@@ -115,6 +115,7 @@ func (m *Controller) stackCandidates(ctx context.Context, request control.StackR
 		if lists[source], err = m.candidates(ctx, control.RestoreRequest{Volume: volume, From: source, Copy: request.ID, AnyCopy: true}); err != nil {
 			return nil, err
 		}
+		lists[source] = lists[source].WithoutSeeds()
 	}
 	return lists, nil
 }

@@ -54,7 +54,7 @@ func (m *Controller) BeginUndo(ctx context.Context, request control.AsideRequest
 	return r, nil
 }
 
-// PurgeAside deletes data that was set aside, and returns the number of copies.
+// PurgeAside deletes data that was set aside, including seeds, and returns the number of copies.
 func (m *Controller) PurgeAside(ctx context.Context, request control.AsideRequest) (purged int, err error) {
 	selected := selectAside(m.listCopies(ctx, request.Volume), request)
 	view := m.Store.View()
@@ -77,7 +77,7 @@ func (m *Controller) PurgeAside(ctx context.Context, request control.AsideReques
 }
 
 func selectAside(list copies.List, request control.AsideRequest) copies.List {
-	return list.OfKind(copies.Aside).Where(func(c copies.Copy) bool {
+	return list.OfKind(copies.Aside, copies.Seed).Where(func(c copies.Copy) bool {
 		return (request.Node == "" || request.Node == c.Node) && (request.ID == "" || request.ID == c.ID)
 	})
 }
