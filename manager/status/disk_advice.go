@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/util/bytesize"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -27,6 +28,10 @@ func (s Snapshot) diskAdvice(node swarm.Node) (text string, next Action) {
 		}
 		return s.volumeDiskAdvice(s.Volumes[at], data.Size, remove)
 	case swarm.DataAside:
+		if seeds := s.seedSize(data.Volume, node.ID); seeds > data.Size/2 {
+			text = fmt.Sprintf("seeds of volume %s take %s; the node deletes them before it runs out of space", name, bytesize.Text(seeds))
+			return text, inspectVolume(name)
+		}
 		return fmt.Sprintf("data of volume %s that was set aside takes %s", name, size), action(viewVolume, "volume prune --purge", "")
 	case swarm.DataStandby:
 		return fmt.Sprintf("the standby copy of volume %s takes %s; a new one goes to a node with room, if there is one", name, size), remove
@@ -36,6 +41,16 @@ func (s Snapshot) diskAdvice(node swarm.Node) (text string, next Action) {
 		return fmt.Sprintf("the anonymous volumes of %s take %s; delete data in the application, or enlarge the disk", data.Service, size), Action{}
 	}
 	return "", commandOnly("gitswarm image prune --node " + host)
+}
+
+// seedSize returns the total size of a volume's seeds on a node.
+func (s Snapshot) seedSize(id swarm.VolumeID, node swarm.NodeID) (size int64) {
+	for _, c := range copies.Of(id, s.dataState(id, nil)).OfKind(copies.Seed) {
+		if c.Node == node {
+			size += c.Size
+		}
+	}
+	return size
 }
 
 func (s Snapshot) volumeDiskAdvice(v swarm.KeptVolume, size int64, remove Action) (text string, next Action) {
