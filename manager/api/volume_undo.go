@@ -14,6 +14,10 @@ import (
 // AsideCopy is data of a volume that can be brought back.
 type AsideCopy = status.AsideCopy
 
+type asideQuery struct {
+	Seeds bool `query:"seeds" doc:"include seeds, which can be purged but not brought back"`
+}
+
 type asideBody struct {
 	Volume string `json:"volume" minLength:"1" maxLength:"512" doc:"STACK/VOLUME"`
 	Node   string `json:"node,omitempty" maxLength:"255" doc:"ID or hostname of the node that has the data"`
@@ -28,7 +32,10 @@ func (s *Server) undoRoutes(to router) {
 	add(to, acting("purge-aside", "/v1/volumes/aside/purge", "Delete data that was set aside"), s.purgeAside)
 }
 
-func (s *Server) listAside(ctx context.Context, _ *none) (*body[[]AsideCopy], error) {
+func (s *Server) listAside(ctx context.Context, in *asideQuery) (*body[[]AsideCopy], error) {
+	if in.Seeds {
+		return answer(s.snapshot(ctx).AsideCopiesAndSeeds())
+	}
 	return answer(s.snapshot(ctx).AsideCopies())
 }
 
@@ -99,5 +106,5 @@ func (s *Server) undoHint(id swarm.VolumeID, node swarm.NodeID) string {
 func lacksVolume(report *swarm.VolumeReport, id swarm.VolumeID) bool {
 	return report != nil && !report.Partial && !report.Awaited &&
 		!slices.ContainsFunc(report.Copies, func(c swarm.VolumeCopy) bool { return c.ID == id }) &&
-		!slices.ContainsFunc(report.Aside, func(c swarm.AsideCopy) bool { return c.Volume == id })
+		!slices.ContainsFunc(report.Aside, func(c swarm.AsideCopy) bool { return c.Volume == id && c.Reason != swarm.AsideSeed })
 }

@@ -13,7 +13,7 @@ type AsideCopy struct {
 	ID       string    `json:"id"`
 	Node     string    `json:"node"`
 	Hostname string    `json:"hostname,omitempty"`
-	Reason   string    `json:"reason" enum:"deleted,replaced,standby" doc:"the volume was deleted or released, a restore or undo replaced the data, or it was a standby copy"`
+	Reason   string    `json:"reason" enum:"deleted,replaced,standby,seed" doc:"the volume was deleted or released, a restore or undo replaced the data, it was a standby copy, or it is a seed"`
 	Since    time.Time `json:"since"`
 	Until    time.Time `json:"until" doc:"when its node deletes it, unless the disk gets full earlier"`
 
@@ -21,8 +21,13 @@ type AsideCopy struct {
 	Generation uint64 `json:"generation,omitempty"`
 }
 
-// AsideCopies returns what the nodes have set aside, newest first.
+// AsideCopies returns what the nodes have set aside, newest first. It leaves out seeds, which no undo brings back.
 func (s Snapshot) AsideCopies() []AsideCopy {
+	return slices.DeleteFunc(s.AsideCopiesAndSeeds(), func(c AsideCopy) bool { return c.Reason == string(swarm.AsideSeed) })
+}
+
+// AsideCopiesAndSeeds is like AsideCopies, but includes seeds.
+func (s Snapshot) AsideCopiesAndSeeds() []AsideCopy {
 	copies := []AsideCopy{}
 	for _, node := range s.Nodes {
 		if node.Description.Volumes == nil {

@@ -165,13 +165,13 @@ func (m *maintenance) checkNeeded(node status.Node, list []status.VolumeCopy) er
 		"To give that data up, run `gitswarm node rm --force --yes %[1]s`", node.Hostname, indented(commands))
 }
 
-// lostCopies names the copies other than live ones that are lost with a node. Unless the removal is abrupt,
-// backups move and standby copies are made again.
+// lostCopies names the copies other than live ones and seeds that are lost with a node. Unless the removal is
+// abrupt, backups move and standby copies are made again.
 func lostCopies(list []status.VolumeCopy, abrupt bool) (names []string) {
 	for _, c := range list {
 		name := fmt.Sprintf("%s %s (%s)", c.Volume, c.ID, c.Kind)
 		switch {
-		case c.Kind == "live", c.Target != "", !abrupt && (c.Kind == "backup" || c.Kind == "standby"):
+		case c.Kind == "live", c.Kind == "seed", c.Target != "", !abrupt && (c.Kind == "backup" || c.Kind == "standby"):
 			continue
 		case c.Needed:
 			name += ", the newest usable data of a volume that is unavailable"

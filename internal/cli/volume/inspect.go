@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/util/bytesize"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/status"
@@ -67,6 +69,10 @@ func inspect(ctx context.Context, a *cli.App, name string) error {
 	for line := range strings.Lines(copiesTable(a, list)) {
 		fmt.Fprint(a.Stdout, "# ", line)
 	}
+	if slices.ContainsFunc(list, isSeed) {
+		fmt.Fprintf(a.Stdout, "# A seed is a loaded backup, masked if the volume has a mask, that other environments start with.\n"+
+			"# It cannot be restored. To look at its data: gitswarm volume open %s ID\n", name)
+	}
 	return nil
 }
 
@@ -89,7 +95,7 @@ func copiesTable(a *cli.App, list []status.VolumeCopy) string {
 		if c.Complete {
 			taken = "now"
 		} else if c.Taken != nil {
-			taken = cli.Ago(now, *c.Taken)
+			taken = cli.Pick(isSeed(c), "prepared ", "") + cli.Ago(now, *c.Taken)
 		}
 		if c.Size > 0 {
 			size = bytesize.Text(c.Size)
@@ -101,8 +107,13 @@ func copiesTable(a *cli.App, list []status.VolumeCopy) string {
 	return text.String()
 }
 
+func isSeed(c status.VolumeCopy) bool { return c.Kind == string(copies.Seed) }
+
 func copyState(c status.VolumeCopy) string {
 	state := cmp.Or(c.Defect, cli.Pick(c.Verified, "verified", "not verified"))
+	if isSeed(c) {
+		state = "for other environments"
+	}
 	if !c.Reachable {
 		return "unreachable, " + state
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/url"
 	"slices"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/status"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 func pruneCommand(a *cli.App) *cobra.Command {
@@ -22,7 +24,7 @@ func pruneCommand(a *cli.App) *cobra.Command {
 			"you remove its stack, or remove the volume from the stack's Compose file. Copies left behind by\n" +
 			"`gitswarm volume move` are deleted only together with their volume.\n\n" +
 			"Nodes keep the data for one day, unless the disk gets full, and `gitswarm volume undo` brings it back. To\n" +
-			"free the space now, pass --purge. That also deletes all data that was set aside before.\n\n" +
+			"free the space now, pass --purge. That also deletes all data that was set aside before, and all seeds.\n\n" +
 			"The command lists the volumes and prompts for confirmation. If you run it without a terminal, you must\n" +
 			"pass --yes.",
 		Example: "  gitswarm volume prune",
@@ -33,7 +35,7 @@ func pruneCommand(a *cli.App) *cobra.Command {
 			}
 			var aside []status.AsideCopy
 			if purge {
-				if aside, err = asideCopies(cmd.Context(), a); err != nil {
+				if aside, err = asideCopies(cmd.Context(), a, url.Values{"seeds": {"true"}}); err != nil {
 					return err
 				}
 			}
@@ -75,7 +77,8 @@ func confirmPrune(a *cli.App, volumes []status.Volume, aside []status.AsideCopy,
 		fmt.Fprintf(a.Stderr, "  %s on %s\n", volume.ID, nodeName(volume))
 	}
 	for _, c := range aside {
-		fmt.Fprintf(a.Stderr, "  %s on %s, set aside %s\n", c.Volume, c.Hostname, cli.Ago(time.Now(), c.Since))
+		what := cli.Pick(c.Reason == string(swarm.AsideSeed), "a seed, last used", "set aside")
+		fmt.Fprintf(a.Stderr, "  %s on %s, %s %s\n", c.Volume, c.Hostname, what, cli.Ago(time.Now(), c.Since))
 	}
 	if !a.Interactive() {
 		return fmt.Errorf("deleting %s, including the data, requires confirmation; pass --yes when not on a terminal", cli.Plural(len(volumes)+len(aside), "volume"))

@@ -72,7 +72,7 @@ func confirmRelease(ctx context.Context, a *cli.App, name, node string) error {
 		}
 	}
 	fmt.Fprintf(a.Stderr, "%s the services of %s will start %s\n", a.Paint.Yellow("warning:"), name, outcome)
-	if list = slices.DeleteFunc(list, func(c status.VolumeCopy) bool { return c.Kind == "live" }); len(list) > 0 {
+	if list = slices.DeleteFunc(list, func(c status.VolumeCopy) bool { return c.Kind == "live" || isSeed(c) }); len(list) > 0 {
 		fmt.Fprintf(a.Stderr, "To use one of these copies instead, run `gitswarm volume restore %s ID`:\n%s", name, copiesTable(a, list))
 	}
 	if !a.Confirm(question) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"time"
 
@@ -81,7 +82,7 @@ func undoAdvice(ctx context.Context, a *cli.App, restore status.Restore, node st
 	ctx, cancel := context.WithTimeout(ctx, asideTimeout)
 	defer cancel()
 	for {
-		aside, err := asideCopies(ctx, a)
+		aside, err := asideCopies(ctx, a, nil)
 		if at := slices.IndexFunc(aside, replaced); at >= 0 {
 			return command + " " + aside[at].ID
 		}
@@ -92,8 +93,11 @@ func undoAdvice(ctx context.Context, a *cli.App, restore status.Restore, node st
 }
 
 // asideCopies returns the data that can be brought back. An older daemon has none.
-func asideCopies(ctx context.Context, a *cli.App) (copies []status.AsideCopy, err error) {
-	err = a.Get(ctx, "/v1/volumes/aside", nil, &copies)
+func asideCopies(ctx context.Context, a *cli.App, query url.Values) (copies []status.AsideCopy, err error) {
+	err = a.Get(ctx, "/v1/volumes/aside", query, &copies)
+	if errors.Is(err, cli.ErrOlderDaemon) && query != nil {
+		return asideCopies(ctx, a, nil)
+	}
 	if failed, ok := errors.AsType[*failure.Failure](err); ok && failed.Status == http.StatusNotFound {
 		return nil, nil
 	}
@@ -102,7 +106,7 @@ func asideCopies(ctx context.Context, a *cli.App) (copies []status.AsideCopy, er
 
 // showAside writes to stderr, so that a script that reads the list of volumes sees only those.
 func showAside(ctx context.Context, a *cli.App, now time.Time) {
-	copies, err := asideCopies(ctx, a)
+	copies, err := asideCopies(ctx, a, nil)
 	if err != nil {
 		fmt.Fprintln(a.Stderr, "warning: cannot list the data that is set aside:", err)
 	}

@@ -87,19 +87,22 @@ function Recovery({ volume, problem }) {
   </section>`;
 }
 
+const seedDetail = "seed: a loaded backup, masked if the volume has a mask, that other environments start with";
+
 // Copies is the list of `gitswarm volume inspect`.
 function Copies({ volume }) {
   const [copies, problem] = useResource("v1/volumes/copies", { volume: volume.id });
   const state = ({ reachable, defect, verified }) => html`
     <${StatusBadge} word=${reachable && !defect ? "ok" : "unusable"} />${detail([!reachable && "unreachable", defect, verified && "verified"].filter(Boolean).join(", "))}`;
   const action = ({ id, kind, node, reachable }) => {
-    if (kind === "live" || !reachable) return null;
+    if (kind === "live" || kind === "seed" || !reachable) return null;
     if (kind === "standby" && (isLost(volume) || isBusy(volume))) return null; // Recovery offers the failover
     return html`<${Restore} volume=${volume} id=${id} node=${kind === "backup" ? undefined : node} />`;
   };
   return html`<section aria-labelledby="copies"><h2 id="copies">Copies</h2>
     <${Table} rows=${copies} problem=${problem} keyOf=${({ id, node }) => `${id} ${node}`} empty="No copy of this volume is known." columns=${{
-      Copy: ({ id, kind }) => html`${id}${detail(kind !== id && kind)}`, State: state, "Stored on": (copy) => copy.where, Slots: (copy) => copy.replicas,
+      Copy: ({ id, kind }) => html`${id}${detail(kind === "seed" ? seedDetail : kind !== id && kind)}`,
+      State: state, "Stored on": (copy) => copy.where, Slots: (copy) => copy.replicas,
       Identity: ({ uid, generation, epoch }) => uid && html`${uid.slice(0, 8)}/${generation}${detail(epoch && `epoch ${epoch}`)}`,
       "Data from": (copy) => (copy.complete ? "now" : age(copy.taken)), Size: (copy) => copy.size && bytes(copy.size), Actions: canOperate() && action,
     }} />
