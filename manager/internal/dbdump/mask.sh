@@ -10,7 +10,7 @@ mask() {
 	kind=$0
 	[ "$kind" != mariadb ] || kind=mysql
 	result=$({ "mask_$kind" 2>&1 || echo failed; } | LC_ALL=C sed -n \
-		-e 's/^psql:<stdin>:\([0-9]*\): [^ ]*:  \([0-9A-Z]\{5\}\)$/@\1#\2#/' -e '/^@[0-9]*#0[01]...#$/d' \
+		-e 's/^psql:<stdin>:\([0-9]*\): ERROR:  \([0-9A-Z]\{5\}\)$/@\1#\2#/' \
 		-e 's/^psql:<stdin>:\([0-9]*\): error: .*/@\1##/' \
 		-e 's/^ERROR 1568 .*/uncommitted/p' \
 		-e 's/^ERROR \([0-9]*\) *\(([0-9A-Z]*) \)\{0,1\}at line \([0-9]*\).*/@\3#\1#/' \
@@ -28,8 +28,8 @@ followed_by() { cat && printf '\n' && printf '%s\n' "$@"; }
 
 mask_postgres() {
 	export PGDATABASE="$database" PGOPTIONS="$PGOPTIONS $restore_options"
-	is_app_user || PGOPTIONS="$PGOPTIONS -c log_min_messages=panic" # the server's log would quote rows too
-	followed_by ';' '\set AUTOCOMMIT on' \
+	is_app_user || PGOPTIONS="$PGOPTIONS -c lc_messages=C -c log_min_messages=panic" # the server's log would quote rows too
+	followed_by '\set AUTOCOMMIT on' ';' \
 		"SELECT now() = statement_timestamp() AND :'LAST_ERROR_SQLSTATE' = '00000' AS gitswarm_done \\gset" \
 		'\if :gitswarm_done' "\\echo $end_of_mask" '\endif' | sql --set VERBOSITY=sqlstate --output /dev/null --file -
 }
@@ -47,6 +47,7 @@ mask_redis() { followed_by "ECHO $end_of_mask" | cli --no-raw; }
 mask_mongodb() {
 	script=$(cat) && await primary || return
 	(js "db = db.getSiblingDB(env('GITSWARM_DATABASE') || 'test');
+	run('admin', {profile: 0, slowms: 2147483647}); // the log of slow operations would quote documents
 	try {
 		{ $script
 		}
