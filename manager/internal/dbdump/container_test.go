@@ -6,7 +6,10 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
+	"context"
+	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -122,22 +125,36 @@ func (c *container) restart() {
 	c.start()
 }
 
-// exec runs a command in the container. An error includes the command's standard error.
+// exec runs a command in the container, and returns its output.
 func (c *container) exec(input []byte, args ...string) ([]byte, error) {
+	var output bytes.Buffer
+	err := c.run(c.t.Context(), swarm.ExecRequest{Args: args}, bytes.NewReader(input), &output)
+	return output.Bytes(), err
+}
+
+// run is a dbdump.Runner. Like the dispatcher's, its error has the exit code and the command's standard error.
+func (c *container) run(ctx context.Context, request swarm.ExecRequest, input io.Reader, output io.Writer) error {
 	enter := []string{"--target", strconv.Itoa(c.process.Process.Pid), "--mount", "--pid", "--net", "--"}
-	cmd := exec.CommandContext(c.t.Context(), "nsenter", append(enter, args...)...)
+	cmd := exec.CommandContext(ctx, "nsenter", append(enter, request.Args...)...)
 	cmd.Env = append(c.environment(), dbdump.Env(c.kind, swarm.TaskSpec{Command: c.args()})...)
 	if c.alpine {
 		cmd.Env[0] = strings.Replace(cmd.Env[0], "=", "=/run/busybox:", 1)
 	}
 	var stderr bytes.Buffer
-	cmd.Stdin, cmd.Stderr = bytes.NewReader(input), &stderr
-	output, err := cmd.Output()
-	if err != nil {
-		return output, fmt.Errorf("%w: %s", err, &stderr)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = input, output, &stderr
+	err := cmd.Run()
+	if exit, exited := errors.AsType[*exec.ExitError](err); exited {
+		return commandError{exit, stderr.String()}
 	}
-	return output, nil
+	return err
 }
+
+type commandError struct {
+	*exec.ExitError
+	stderr string
+}
+
+func (e commandError) Error() string { return e.ExitError.Error() + ": " + e.stderr }
 
 // client sends statements to the server's own client and returns the output.
 func (c *container) client(statements string) string {
