@@ -29,7 +29,8 @@ const (
 	MigrationFailed Verdict = "migration-failed" // a pre_start step or a job failed
 	Unhealthy       Verdict = "unhealthy"        // the release did not become healthy
 	NoRelease       Verdict = "no-release"       // the data's environment runs none of the preview's stacks
-	NotRendered     Verdict = "not-rendered"     // the release cannot run as a preview
+	NotRendered     Verdict = "not-rendered"     // the revision was refused
+	NoSeed          Verdict = "no-seed"          // no volume gets data, so there is nothing to rehearse
 	Unchanged       Verdict = "unchanged"        // the rollback had nothing to replace
 )
 
@@ -45,11 +46,12 @@ type Rehearsal struct {
 	Releases []Release `cbor:"6,keyasint,omitempty"`
 	Baseline Verdict   `cbor:"7,keyasint,omitempty"` // of Releases on the seed, before the commit
 
-	Migration Verdict       `cbor:"8,keyasint,omitempty"` // of the commit
-	Took      time.Duration `cbor:"9,keyasint,omitempty"` // by the commit's rollouts
-	Steps     []Step        `cbor:"10,keyasint,omitempty"`
-	Tables    []Table       `cbor:"11,keyasint,omitempty"` // those that it locked, rewrote or dropped; longest lock first
-	Observed  bool          `cbor:"12,keyasint,omitempty"` // PostgreSQL was observed throughout, so Tables is complete
+	Migration  Verdict       `cbor:"8,keyasint,omitempty"` // of the commit
+	Took       time.Duration `cbor:"9,keyasint,omitempty"` // by the commit's rollouts
+	Steps      []Step        `cbor:"10,keyasint,omitempty"`
+	Tables     []Table       `cbor:"11,keyasint,omitempty"` // those that it locked, rewrote or dropped; longest lock first
+	Observed   bool          `cbor:"12,keyasint,omitempty"` // PostgreSQL was observed throughout, so Tables is complete
+	Unobserved bool          `cbor:"17,keyasint,omitempty"` // there is a PostgreSQL server, but Tables may be incomplete
 
 	Rollback Verdict `cbor:"13,keyasint,omitempty"` // of Releases on the migrated data
 	Checks   []Check `cbor:"14,keyasint,omitempty"` // what Rollback is based on
@@ -79,6 +81,8 @@ type Table struct {
 	Locked    time.Duration `cbor:"4,keyasint,omitempty"`
 	Rewritten bool          `cbor:"5,keyasint,omitempty"`
 	Dropped   bool          `cbor:"6,keyasint,omitempty"`
+
+	WritesBlocked time.Duration `cbor:"7,keyasint,omitempty"` // set if weaker locks blocked writes for longer than Locked
 }
 
 // Check is how one service of the running release was judged. Without a health check or a request, it only
@@ -86,14 +90,17 @@ type Table struct {
 type Check struct {
 	Service     swarm.ServiceID `cbor:"1,keyasint,omitempty"` // with the commit's stack name
 	HealthCheck bool            `cbor:"2,keyasint,omitempty"`
-	Requests    []string        `cbor:"3,keyasint,omitempty"` // URLs, with production's domains
+	Requests    []string        `cbor:"3,keyasint,omitempty"` // such as "GET /"
 	Failed      bool            `cbor:"4,keyasint,omitempty"`
+
+	RequestsFailed bool `cbor:"5,keyasint,omitempty"` // it has failed with server errors
+	Job            bool `cbor:"6,keyasint,omitempty"` // a job or a per_replica step, which is listed only if it has failed
 }
 
 // Phase returns the phase of a rehearsal that CurrentRehearsal has returned.
 func (r Rehearsal) Phase() RehearsalPhase {
 	switch {
-	case r.Subject == "":
+	case r.Subject == "", r.Migration == NoSeed:
 		return NoRehearsal
 	case r.Ended.IsZero():
 		return Rehearsing
@@ -119,15 +126,26 @@ func (p Preview) RehearsalSubject() string {
 }
 
 // CurrentRehearsal returns the rehearsal of the requested commit, also before it has begun. It returns the zero
-// value if none is due. One that is Rehearsing cannot begin while the preview's build or data has failed, so
-// State takes precedence then.
+// value if none is due, or if none can begin because the preview's build or data has failed.
 func (p Preview) CurrentRehearsal() Rehearsal {
-	getsData := slices.ContainsFunc(p.Data.Volumes, func(v Volume) bool { return v.State != Empty })
-	if p.Request.DataFrom == "" || p.Rehearses != "" || !getsData {
+	if p.Request.DataFrom == "" || p.Rehearses != "" {
 		return Rehearsal{}
 	}
-	if subject := p.RehearsalSubject(); subject != p.Rehearsal.Subject {
-		return Rehearsal{Revision: p.Request.Revision, Subject: subject}
+	current := p.Rehearsal
+	if subject := p.RehearsalSubject(); subject != current.Subject {
+		current = Rehearsal{Revision: p.Request.Revision, Subject: subject}
 	}
-	return p.Rehearsal
+	failedEarly := func(s swarm.StackRecord) bool { return !isBuilt(s) && StateOf(s).Phase == Failed }
+	if current.Ended.IsZero() && (len(p.Data.In(LoadFailed)) > 0 || slices.ContainsFunc(p.Stacks, failedEarly)) {
+		return Rehearsal{}
+	}
+	return current
 }
+
+// ReadyToRehearse reports whether a rehearsal is due, and the preview has the images and seeds that it shares with it.
+func (p Preview) ReadyToRehearse() bool {
+	unbuilt := slices.ContainsFunc(p.Stacks, func(s swarm.StackRecord) bool { return !isBuilt(s) })
+	return p.CurrentRehearsal().Phase() == Rehearsing && !unbuilt && len(p.Data.In(Loading)) == 0
+}
+
+func isBuilt(stack swarm.StackRecord) bool { return stack.Head.Content != "" && !stack.Head.Unbuilt }
