@@ -57,6 +57,9 @@ func (s State) previewText(p PullRequest, review swarm.Review, preview *Running)
 	if preview != nil {
 		paragraphs = append(paragraphs, preview.servingText(p.Commit), preview.urlList(), s.loginText(*preview))
 	}
+	if preview.hasCommit(p.Commit) {
+		paragraphs = append(paragraphs, s.dataParagraphs(*preview)...)
+	}
 	if paragraphs = slices.DeleteFunc(paragraphs, func(text string) bool { return text == "" }); len(paragraphs) == 0 {
 		return ""
 	}

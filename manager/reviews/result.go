@@ -81,23 +81,38 @@ func (s State) whereToLook() string {
 	return "run `gitswarm preview apply` to see why"
 }
 
-// pendingTimeout returns how long a phase may last before its status fails, or zero if it is not pending. A preview
+// pendingTimeout returns how long a stage may last before its status fails, or zero if it is not pending. A preview
 // waits indefinitely for a node with capacity, but a required check must end. The status recovers if the preview does.
-func pendingTimeout(phase previewenv.Phase) time.Duration {
-	return map[previewenv.Phase]time.Duration{previewenv.Building: time.Hour, previewenv.Starting: 15 * time.Minute}[phase]
+func pendingTimeout(stage string) time.Duration {
+	return map[string]time.Duration{
+		string(previewenv.Building): time.Hour, string(previewenv.Starting): 15 * time.Minute,
+		loadingData: 3 * time.Hour, rehearsing: 3 * time.Hour,
+	}[stage]
 }
 
 // deployment returns the result of a commit that the preview was requested to run.
 func (s State) deployment(preview Running, review swarm.Review) result {
-	state, inspect := preview.state(), " Run "+s.command("inspect", preview.Name)+" for details."
-	serves := state.Serving.Commit() == preview.Commit
-	timeout := pendingTimeout(state.Phase)
+	state, stage := preview.state(), preview.stage()
+	timeout := pendingTimeout(stage)
 	switch last := review.Last; {
-	case last.Commit == preview.Commit && last.Phase == string(state.Phase) && s.Now.Sub(time.Unix(last.Since, 0)) > timeout:
-		delay := fmt.Sprintf("still %s after %.0f minutes", state.Phase, timeout.Minutes())
-		return result{Failure, delay, "**The preview is " + delay + ".**" + inspect}
+	case last.Commit == preview.Commit && last.Phase == stage && s.Now.Sub(time.Unix(last.Since, 0)) > timeout:
+		delay := fmt.Sprintf("still %s after %.0f minutes", stage, timeout.Minutes())
+		return result{Failure, delay, "**The preview is " + delay + ".** Run " + s.command("inspect", preview.Name) + " for details."}
+	case state.Cause == previewenv.NoData:
+		return result{Failure, "has no data; run `gitswarm preview inspect` to see why", "**The preview has no data:**\n\n" + codeBlock(state.Why)}
+	case stage == loadingData:
+		return result{Pending, loadingData, "**The preview's data is being loaded.**"}
 	case state.Phase == previewenv.Building:
 		return result{Pending, "building", "**The preview is being built.**"}
+	}
+	return withRehearsal(s.rollout(preview, review), preview.Rehearsal)
+}
+
+// rollout returns the result of a preview that has its images and data.
+func (s State) rollout(preview Running, review swarm.Review) result {
+	state, inspect := preview.state(), " Run "+s.command("inspect", preview.Name)+" for details."
+	serves := state.Serving.Commit() == preview.Commit
+	switch {
 	case state.Phase == previewenv.Starting && serves && review.Status.Commit == preview.Commit && review.Status.State == Success:
 		return result{Success, "deployed", "**The preview is starting.**"} // it is waking up
 	case state.Phase == previewenv.Starting:

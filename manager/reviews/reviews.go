@@ -68,6 +68,10 @@ type Running struct {
 	Login  bool   // the preview is password protected
 	Link   string // logs a visitor in, so it is only set in a private repository
 
+	Data      previewenv.Data
+	Untrusted bool                 // see previewenv.Request
+	Rehearsal previewenv.Rehearsal // of Commit
+
 	// Deprecated: These flags only count if State is zero.
 	Healthy, Down, Idle, Building bool
 	// Deprecated: It only counts if State is zero.
@@ -231,11 +235,11 @@ func (s State) observe(p PullRequest, review swarm.Review, preview *Running) swa
 	if preview.Commit == p.Commit && s.isAutomatic(p) { // even if CI was faster, it is not started again once it is gone
 		review.Preview = p.Commit
 	}
-	last, phase := review.Last, preview.state().Phase
+	last, stage := review.Last, preview.stage()
 	review.Last = swarm.ReviewPreview{Commit: preview.Commit, Expires: preview.Until.Unix()}
-	if pendingTimeout(phase) > 0 {
-		review.Last.Phase, review.Last.Since = string(phase), s.Now.Unix()
-		if last.Commit == preview.Commit && last.Phase == string(phase) {
+	if pendingTimeout(stage) > 0 {
+		review.Last.Phase, review.Last.Since = stage, s.Now.Unix()
+		if last.Commit == preview.Commit && last.Phase == stage {
 			review.Last.Since = last.Since
 		}
 	}
