@@ -131,6 +131,9 @@ func (c *conversion) service(from types.ServiceConfig) (swarm.Service, error) {
 	})
 	service.Task = task
 	service.Backup = c.backup(from, task.Mounts)
+	if err := c.readMask(from.Name, service.Backup); err != nil {
+		return swarm.Service{}, err
+	}
 	service.Standby = c.standby(from)
 	c.sharedNetwork(&service.Task, from)
 	c.sharedNamespaces(&service.Task, from)

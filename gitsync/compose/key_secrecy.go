@@ -64,7 +64,7 @@ var (
 
 	// secretKey matches what managers seal or redact. Any other key is public.
 	secretKey = lazyregexp.New(containerKey + `((environment|labels|deploy labels) \S+|command|entrypoint|healthcheck test|` +
-		`x-gitswarm backup (command|restore|verify (command|query))|x-gitswarm http (auth|headers)( .*)?)$|^configs \S+ content$`)
+		`x-gitswarm backup (command|restore|mask command|verify (command|query))|x-gitswarm http (auth|headers)( .*)?)$|^configs \S+ content$`)
 	traefikLabel       = lazyregexp.New(`(?i) labels traefik\.`)
 	secretTraefikLabel = lazyregexp.New(`(?i) labels traefik\.http\.middlewares\.[^.]+\.(basicauth|digestauth|forwardauth|headers|plugin)\.`)
 )

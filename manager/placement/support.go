@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/seeding"
 	"github.com/gitswarm/gitswarm/internal/util/prose"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/policy"
@@ -154,6 +155,9 @@ func (c *supportCheck) backups() {
 
 // backupLevel returns the first data level that supports every option of a backup policy.
 func backupLevel(p swarm.BackupPolicy) int {
+	if p.Mask != nil {
+		return seeding.Level
+	}
 	if p.Type != "" || p.Timeout != 0 || p.Periods != (swarm.KeepPeriods{}) || p.Target != "" || p.Incremental || !reflect.ValueOf(p.Verify).IsZero() {
 		return swarm.RecoveryLevel
 	}

@@ -64,6 +64,9 @@ func (v values) addRedacted(service swarm.Service) {
 		secret := []any{cmp.Or(service.SealedRest, file.Content), service.Labels} // see withoutSecrets
 		if backup := service.Backup; backup != nil {
 			secret = append(secret, backup.Command, backup.Restore, backup.Verify.Command, backup.Verify.Query)
+			if backup.Mask != nil {
+				secret = append(secret, backup.Mask.Command)
+			}
 		}
 		v["encrypted values"] = value{hidden, fmt.Sprintf("%q", secret)}
 	}

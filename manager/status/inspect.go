@@ -72,6 +72,9 @@ func withoutSecrets(service swarm.Service) swarm.Service {
 		if backup.Verify.Query != "" {
 			backup.Verify.Query = hidden
 		}
+		if mask := backup.Mask; mask != nil && len(mask.Command) > 0 {
+			backup.Mask = &swarm.MaskPolicy{Command: []string{hidden}, File: mask.File, Input: mask.Input}
+		}
 		service.Backup = &backup
 	}
 	return service

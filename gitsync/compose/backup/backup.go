@@ -59,7 +59,7 @@ func Read(keys map[string]any, mounts []swarm.Mount, refuse func(key, format str
 	}
 	r.retention(policy)
 	r.offsite(policy)
-	policy.Verify = r.verify(policy)
+	policy.Verify, policy.Mask = r.verify(policy), r.mask(policy)
 	return policy
 }
 
