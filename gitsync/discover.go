@@ -38,6 +38,8 @@ type Discovered struct {
 	Environment string // of gitswarm.yaml; empty unless Listed
 
 	Deploy *swarm.DeployRules // nil if the environment has neither windows nor after:
+
+	Refresh swarm.Refresh // the environment's data:
 }
 
 // How far stacks are looked for.

@@ -36,6 +36,7 @@ type listing struct {
 type listedEnvironment struct {
 	stacks  []listed
 	windows []swarm.Window
+	refresh swarm.Refresh
 }
 
 // listed is one stack of an environment, as written.
@@ -75,6 +76,7 @@ func findListed(tree Files, at string, s Search) (d Discovered, err error) {
 			d.Stacks = append(d.Stacks, f)
 		}
 	}
+	d.Refresh = chosen.refresh
 	d.Deploy, err = order.deployRules(file, chosen.windows)
 	return d, err
 }

@@ -25,6 +25,8 @@ type listingParser struct {
 	file     string
 	findings []swarm.Finding
 	values   int // number of values visited, including repeats through aliases
+
+	dataSources []dataSource
 }
 
 // parseListing parses and validates a gitswarm.yaml. Unknown keys and invalid values are returned
@@ -51,6 +53,9 @@ func parseListing(file string, data []byte, rule swarm.Discovery) (*listing, []s
 	for _, document := range documents {
 		r.document(document, all)
 	}
+	if len(r.findings) == 0 {
+		r.checkDataSources(all)
+	}
 	if pr := all.pullRequests; pr != nil && pr.Preview && all.previews == nil && len(r.findings) == 0 {
 		r.reject(pr.line, "preview", "preview: true requires a previews section: add `previews: {host: \"{name}.{host}\"}`")
 	}
@@ -75,7 +80,7 @@ func (r *listingParser) document(document *yaml.Node, all *listing) {
 				if _, duplicate := all.environments[name]; duplicate {
 					r.reject(value.Line, "environments", "environment %q is defined in two YAML documents: merge them", plain(name, 80))
 				}
-				all.environments[name] = r.environment(value)
+				all.environments[name] = r.environment(value, name)
 			})
 		},
 		"networks":      func(node *yaml.Node) { all.networks = r.networks(node, all.networks) },
@@ -86,9 +91,10 @@ func (r *listingParser) document(document *yaml.Node, all *listing) {
 	})
 }
 
-func (r *listingParser) environment(node *yaml.Node) (e listedEnvironment) {
+func (r *listingParser) environment(node *yaml.Node, name string) (e listedEnvironment) {
 	r.mapping(node, "environment", map[string]func(*yaml.Node){
 		"windows": func(node *yaml.Node) { e.windows = r.windows(node) },
+		"data":    func(node *yaml.Node) { e.refresh = r.refresh(node, name) },
 		"stacks": func(node *yaml.Node) {
 			r.sequence(node, "stacks", func(item *yaml.Node) { e.stacks = append(e.stacks, r.stack(item)) })
 		},

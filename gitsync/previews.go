@@ -29,6 +29,7 @@ type Previews struct {
 	TTL       time.Duration
 	Open      bool
 	Idle      time.Duration
+	Data      string
 }
 
 const (
@@ -67,6 +68,7 @@ func (r *listingParser) previews(node *yaml.Node) *Previews {
 		"secrets":   func(node *yaml.Node) { p.Secrets = r.scalars(node, "secrets") },
 		"overrides": func(node *yaml.Node) { p.Overrides = r.overrides(node) },
 		"open":      func(node *yaml.Node) { p.Open = r.boolean(node, "open") },
+		"data":      func(node *yaml.Node) { p.Data = r.dataSource(node, "data") },
 		"memory": func(node *yaml.Node) {
 			bytes, err := units.RAMInBytes(r.scalar(node, "memory"))
 			if p.Memory = bytes; err != nil || bytes < 6<<20 { // a container cannot start with less

@@ -46,6 +46,11 @@ func environment() node {
 			"variables": describe("variables for ${NAME}, which override those from files", mapOf(scalar())),
 			"after":     describe("stacks of this environment that must be deployed first", oneOrMore(scalar())),
 		}, "path"))),
+		"data": describe("replaces the environment's data with another one's backups on a schedule; needs a grant", object(node{
+			"from":      text("the environment that provides the data"),
+			"schedule":  text("a cron expression, such as \"0 4 * * *\""),
+			"time_zone": text("an IANA time zone, such as Europe/Berlin; default: UTC"),
+		}, "from", "schedule")),
 		"windows": describe("the times at which commits are deployed; default: always", oneOrMore(object(node{
 			"days":      describe("the days on which the window opens, such as mon-fri; default: every day", oneOrMore(scalar())),
 			"from":      text("when it opens, as HH:MM; default: 00:00"),
@@ -86,6 +91,7 @@ func previews() node {
 		"images":    texts("allowed image repositories or their prefixes; default: all"),
 		"secrets":   texts("external secrets and configs that previews may read"),
 		"overrides": texts("Compose files to merge last, read from the source's branch"),
+		"data":      text("the environment whose newest verified backups the volumes start with, such as production; needs a grant"),
 		"open":      toggle("serves previews without a login"),
 	}, "host")
 }

@@ -32,6 +32,7 @@ type Limits struct {
 	TTL       time.Duration // default and maximum lifetime of a preview
 	Open      bool          // no login is required
 	Idle      time.Duration // idle timeout, after which a preview stops until the next request; 0 disables it
+	Data      string        // the environment whose backups seed new volumes; empty if they start empty
 }
 
 // Request is a request to run one stack in a preview.
