@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/gitswarm/gitswarm/internal/seeding"
 	"github.com/gitswarm/gitswarm/manager/api/access"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -15,7 +16,7 @@ type grantBody struct {
 	Stack   string `json:"stack" maxLength:"255"`
 	Service string `json:"service,omitempty" maxLength:"255" doc:"defaults to all services of the stack"`
 	Rule    string `json:"rule" maxLength:"64"`
-	Value   string `json:"value,omitempty" maxLength:"1024" doc:"path, capability or domain, which defaults to any; or the stack for kv-read and kv-write"`
+	Value   string `json:"value,omitempty" maxLength:"1024" doc:"path, capability or domain, which defaults to any; the stack for kv-read and kv-write; or the receiver for masked-data and unmasked-data"`
 }
 
 func (b grantBody) grant() swarm.Grant {
@@ -48,6 +49,10 @@ func isKVGrant(g swarm.Grant) bool {
 	return g.Rule == swarm.GrantKVRead || g.Rule == swarm.GrantKVWrite
 }
 
+func isDataGrant(g swarm.Grant) bool {
+	return g.Rule == seeding.MaskedData || g.Rule == seeding.UnmaskedData
+}
+
 func (s *Server) addGrant(ctx context.Context, in *struct{ Body grantBody }) (*body[Done], error) {
 	grant := in.Body.grant()
 	if strings.ContainsFunc(grant.Service+grant.Value, unicode.IsControl) {
@@ -60,7 +65,7 @@ func (s *Server) addGrant(ctx context.Context, in *struct{ Body grantBody }) (*b
 	switch record, known := s.View().Stack(grant.Stack); {
 	case !known:
 		done.Warnings = []string{fmt.Sprintf("there is no stack %s yet; the grant applies to the first stack with that name", grant.Stack)}
-	case isKVGrant(grant): // it applies without a deployment
+	case isKVGrant(grant), isDataGrant(grant): // it applies without a deployment
 	case record.Applied != nil:
 		done.Warnings = []string{fmt.Sprintf("%s does not follow git; run `gitswarm up` or `gitswarm stack apply` again to deploy it with the grant", grant.Stack)}
 	}
@@ -73,8 +78,12 @@ func (s *Server) revokeGrant(ctx context.Context, in *struct{ Body grantBody }) 
 		return nil, err
 	}
 	done := Done{Text: "revoked " + grant.Arguments() + "; running containers are not stopped", Stacks: []string{in.Body.Stack}}
+	if isDataGrant(grant) {
+		done.Text = "revoked " + grant.Arguments() + "; data that was already copied stays where it is"
+	}
 	covers := func(g swarm.Grant) bool {
-		return g.Stack == grant.Stack && (g.Rule == grant.Rule || g.Rule == swarm.GrantKVWrite && isKVGrant(grant)) &&
+		includes := g.Rule == swarm.GrantKVWrite && isKVGrant(grant) || g.Rule == seeding.UnmaskedData && isDataGrant(grant)
+		return g.Stack == grant.Stack && (g.Rule == grant.Rule || includes) &&
 			(g.Service == "" || g.Service == grant.Service) && (g.Value == "" || g.Value == grant.Value)
 	}
 	if slices.ContainsFunc(s.View().Grants(), covers) {

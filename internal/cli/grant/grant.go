@@ -34,9 +34,13 @@ func grantCommand(a *cli.App) *cobra.Command {
 			"Without SERVICE, the grant covers all services of the stack. Without VALUE, it covers every path,\n" +
 			"capability or domain. Previews never get grants. To add several grants at once, separate them with +.\n\n" +
 			"The rules kv-read and kv-write give access to another stack's keys in the key-value store. Their VALUE is\n" +
-			"that stack's name, and is required.",
-		Example: "  gitswarm policy grant shop/web capability NET_ADMIN + shop/vpn privileged\n  gitswarm policy grant traefik docker-api\n  gitswarm policy grant shop kv-read config",
-		RunE:    func(cmd *cobra.Command, args []string) error { return post(a, cmd, "/v1/grants", args) },
+			"that stack's name, and is required.\n\n" +
+			"The rules masked-data and unmasked-data release the stack's backups. Their VALUE is the receiver, which is\n" +
+			"previews or the name of an environment, and is required. masked-data covers only volumes whose backup has a\n" +
+			"mask. unmasked-data also covers the others, and a volume that has a mask is still masked.",
+		Example: "  gitswarm policy grant shop/web capability NET_ADMIN + shop/vpn privileged\n  gitswarm policy grant traefik docker-api\n  gitswarm policy grant shop kv-read config\n" +
+			"  gitswarm policy grant shop masked-data previews",
+		RunE: func(cmd *cobra.Command, args []string) error { return post(a, cmd, "/v1/grants", args) },
 	}))
 }
 
