@@ -232,6 +232,8 @@ type origin interface {
 	sinceFork(ctx context.Context, theirs, ours *Commit, use func(base *Commit) error) error
 	// before gives look the history of a commit, and more of it until look has found what it wants.
 	before(ctx context.Context, id plumbing.Hash, look func(history) bool) error
+	// inBranch reports whether a commit is among the recent ones of any branch.
+	inBranch(ctx context.Context, id plumbing.Hash) (bool, error)
 	close()
 }
 

@@ -100,6 +100,9 @@ type PreviewOrder struct {
 	Stacks            []swarm.StackName
 	Images, Variables map[string]string
 	TTL               time.Duration // 0 means the maximum allowed
+
+	// Trusted means that Ref is a commit ID that is known not to come from a fork. Clients cannot set it.
+	Trusted bool
 }
 
 // PreviewLogin holds the stacks of a preview and the credentials for accessing it.

@@ -184,7 +184,8 @@ func (r *round) perform(ctx context.Context, action reviews.Action) (review swar
 // startPreview deploys the pull request's head commit as a preview, or returns the reason why it
 // cannot.
 func (r *round) startPreview(ctx context.Context, pr reviews.PullRequest) (reason string, err error) {
-	_, err = r.Previews.ApplyPreview(ctx, control.PreviewOrder{Name: reviews.PreviewName(pr.Number), Ref: pr.Commit, Source: r.source.ID}, "")
+	order := control.PreviewOrder{Name: reviews.PreviewName(pr.Number), Ref: pr.Commit, Source: r.source.ID, Trusted: !pr.Fork}
+	_, err = r.Previews.ApplyPreview(ctx, order, "")
 	if err == nil || ctx.Err() != nil {
 		return "", err
 	}

@@ -42,6 +42,9 @@ type applier struct {
 	changed    []string           // files that the pull request changes; nil if its history is too short to tell
 	deployed   map[swarm.StackName]*swarm.Stack
 
+	dataFrom  swarm.SourceID // see previewenv.Request
+	untrusted bool
+
 	members  []*member // sorted by stack
 	warnings []string
 	shared   map[string]string // see Rendering.Shared
@@ -70,6 +73,9 @@ func (a *applier) apply(ctx context.Context) (login control.PreviewLogin, err er
 	}
 	if err := previews.CheckQuota(previews.All(a.view.Previews()), a.source.ID, a.order.Name, a.rules.Most); err != nil {
 		return login, failure.Conflict(err.Error(), "")
+	}
+	if err := a.selectData(ctx); err != nil {
+		return login, err
 	}
 	preview := swarm.Preview{Name: a.order.Name, Source: a.source.ID, Ref: a.order.Ref, By: a.by, Until: a.now.Add(ttl)}
 	if a.Store.Speaks(store.IdleLevel) {
@@ -103,8 +109,10 @@ func (a *applier) removeUnchanged(ctx context.Context) error {
 // accept stores the request, deploys its stacks and removes the preview's others, in one log entry. A
 // stack definition that failed before is retried, because the preview was requested explicitly.
 func (a *applier) accept(ctx context.Context, stacks []store.AcceptStack, login *control.PreviewLogin) error {
-	record := previewenv.Record{Source: a.source.ID, Name: a.order.Name, Request: previewenv.Request{Revision: a.commit.Revision}}
-	for _, m := range a.members {
+	request := previewenv.Request{Revision: a.commit.Revision, DataFrom: a.dataFrom, Untrusted: a.untrusted}
+	record := previewenv.Record{Source: a.source.ID, Name: a.order.Name, Request: request}
+	for i, m := range a.members {
+		m.VolumesWere, stacks[i].Warnings = a.formerVolumes(m), append(stacks[i].Warnings, a.maskWarnings(m)...)
 		record.Request.Members = append(record.Request.Members, m.Member)
 	}
 	accept := &store.AcceptStacks{Stacks: slices.Clone(stacks), Preview: &record}

@@ -46,6 +46,9 @@ type Config struct {
 	// MergeBase is optional; see gitsync.Syncer. Without it, a pull request's entries in gitswarm.yaml are
 	// compared with the tracked branch's.
 	MergeBase func(context.Context, swarm.Source, swarm.Credential, *gitsync.Commit, func(*gitsync.Commit) error) error
+
+	// InBranch is optional; see gitsync.Syncer. Without it, only a trusted order gets another environment's data.
+	InBranch func(context.Context, swarm.Source, swarm.Credential, swarm.Revision) (bool, error)
 }
 
 // Requests reports HTTP activity on the routes of previews.
