@@ -130,6 +130,12 @@ func (a *advancer) addObstacles(ctx context.Context, view *store.View, stack *re
 	if err != nil {
 		return err
 	}
+	if record.Preview != nil {
+		if reason, err := a.awaitedData(ctx, view, *stack); reason != "" || err != nil {
+			stack.Obstacles = []string{reason}
+			return err
+		}
+	}
 	stack.Obstacles, stack.Barred = append(reasons, stack.Obstacles...), len(reasons) > 0
 	// A source judges only its newest commit again when a grant changes.
 	judgedBySource := record.Problem == nil && record.Rollout.Phase != swarm.PhaseWaiting

@@ -33,7 +33,7 @@ type Volume struct {
 	Since  time.Time      `cbor:"4,keyasint,omitzero"`  // when it entered State
 
 	// Reason explains Empty or LoadFailed, with a remedy. It never quotes a container's output, so it may be published.
-	// It is empty for a volume that has no counterpart with backups.
+	// It is empty for a volume that has no counterpart.
 	Reason string `cbor:"5,keyasint,omitempty"`
 
 	From   swarm.VolumeID `cbor:"6,keyasint,omitempty"` // name of the volume whose backup it gets
@@ -53,6 +53,12 @@ func (d Data) Volume(id swarm.VolumeID) Volume {
 // In returns the volumes that are in a state.
 func (d Data) In(state VolumeState) []Volume {
 	return slices.DeleteFunc(slices.Clone(d.Volumes), func(v Volume) bool { return v.State != state })
+}
+
+// Awaits reports whether no service may start on a volume of the preview, because its initial data is not there.
+func (p Preview) Awaits(id swarm.VolumeID, exists bool) bool {
+	state := p.Data.Volume(id).State
+	return state == Loading || state == LoadFailed || p.Request.DataFrom != "" && !exists && state != Empty
 }
 
 // Update changes what deployments leave as it is in a preview's record.

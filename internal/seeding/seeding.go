@@ -9,6 +9,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -25,6 +26,9 @@ const (
 // Previews is the receiver that stands for the previews of the data's repository. Any other receiver is the name
 // of an environment.
 const Previews = "previews"
+
+// MaskFailed ends the drill of a seed whose masking has failed. It says nothing about the backup.
+const MaskFailed swarm.RestoreFailure = "mask-failed"
 
 // Production is the name under which a source without environments finds its own data.
 const Production = "production"
@@ -89,4 +93,9 @@ func ID(backup, image string, mask *swarm.MaskPolicy) string {
 	}
 	sum := sha256.Sum256([]byte(recipe))
 	return fmt.Sprintf("seed-%s-%x", backup, sum[:6])
+}
+
+// SameRecipe reports whether two seeds differ at most in their backup.
+func SameRecipe(a, b string) bool {
+	return a[strings.LastIndexByte(a, '-')+1:] == b[strings.LastIndexByte(b, '-')+1:]
 }

@@ -51,7 +51,11 @@ func pinToData(w *scheduler.Wanted, view *store.View, stackView reconciler.View,
 			w.Volumes = append(w.Volumes, c.Record)
 		}
 	case stackView.Record.Preview != nil: // its data is disposable
-		return false
+		preview, _ := view.PreviewEnvironment(stackView.Record.Preview.Source, stackView.Record.Preview.Name)
+		if hasOwn := slices.ContainsFunc(state.Records, swarm.KeptVolume.Current); !preview.Awaits(id, hasOwn) {
+			return false
+		}
+		w.Blocked = "volume " + name.Shown() + " waits for its data"
 	default:
 		reason := awaitedData(list, state, name, w.Slot)
 		w.Blocked = cmp.Or(w.Blocked, reason)

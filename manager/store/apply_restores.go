@@ -110,6 +110,9 @@ func (ch *change) restoreEvent(r swarm.Restore) {
 	} else if r.Staging.Undo != "" {
 		backup = "the data that " + ch.hostname(r.To) + " had set aside"
 	}
+	if r.Staging.Seed != "" {
+		backup = "the seed of " + backup
+	}
 	if r.Staging.Source != "" {
 		backup += " of " + ch.shown(r.Staging.Source)
 	}

@@ -47,6 +47,9 @@ func (ch *change) putStaged(old, next swarm.Restore) error {
 	if next.Staging.Drill {
 		if next.Phase == swarm.RestoreReturning && next.Staging.Failure != "" && !next.Staging.Open { // nothing else records this outcome
 			text := fmt.Sprintf("the restore drill of volume %s ended without a result: %s", ch.shown(next.Volume), next.Problem)
+			if next.Staging.Seed != "" {
+				text = fmt.Sprintf("no seed was made of backup %s of volume %s: %s", next.Backup, ch.shown(next.Volume), next.Problem)
+			}
 			ch.event(swarm.Event{Kind: "backup", Stack: next.Service.Stack(), Node: next.To, Text: text})
 		}
 		return nil

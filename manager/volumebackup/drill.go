@@ -170,12 +170,11 @@ func drillDue(every time.Duration, history swarm.DrillHistory, image string, bac
 	return due
 }
 
-// runningDrill returns the drill in progress, if any. One that only has to delete its copy does not
-// count, because its node may be down for a long time. Nor does an automatic one, which yields,
-// or an open copy.
+// runningDrill returns the requested drill in progress, if any. One that only has to delete its copy does not
+// count, because its node may be down for a long time.
 func runningDrill(view *store.View) (swarm.Restore, bool) {
 	for _, r := range view.Restores() {
-		if r.Staging.Drill && !r.Staging.Automatic && !r.Staging.Open && r.Phase < swarm.RestoreDone {
+		if isRequestedDrill(r) && r.Phase < swarm.RestoreDone {
 			return r, true
 		}
 	}

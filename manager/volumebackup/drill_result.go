@@ -24,6 +24,11 @@ func (t *term) recordDrill(ctx context.Context, r swarm.Restore) error {
 	if err := t.recordHistory(ctx, r); err != nil {
 		return err
 	}
+	if preparesSeed(r) {
+		if err := t.recordSeed(ctx, r); err != nil {
+			return err
+		}
+	}
 	recorded := slices.ContainsFunc(t.Store.View().BackupsOf(r.Volume), func(b swarm.Backup) bool {
 		return b.ID == r.Backup && b.Drill.Began.Equal(r.Staging.Began)
 	})

@@ -121,7 +121,7 @@ func (m *Controller) amendIfKept(ctx context.Context, amend store.AmendBackup) e
 // explainFailure classifies a failure of stage. If the backup is at fault, the error names
 // the backup to restore instead.
 func (t *term) explainFailure(ctx context.Context, job restoreJob, cause error) (swarm.RestoreFailure, error) {
-	if job.Staging.Copy != "" {
+	if job.Staging.Copy != "" || job.copiesSeed {
 		return t.failureKind(job, cause), cause
 	}
 	_, environment := errors.AsType[environmentError](cause)

@@ -14,6 +14,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/internal/copies"
+	"github.com/gitswarm/gitswarm/internal/seeding"
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -43,11 +44,16 @@ func isRestoring(view *store.View, volume swarm.VolumeID) bool {
 	return restoring
 }
 
-// isDrilling reports whether a restore drill of volume is in progress. An automatic one, which yields,
-// does not count. Nor does an open copy.
+// isRequestedDrill reports whether r is a drill that a user has requested or scheduled. An automatic one, which
+// yields, is not. Nor is an open copy, or the preparation of a seed.
+func isRequestedDrill(r swarm.Restore) bool {
+	return r.Staging.Drill && !r.Staging.Automatic && !r.Staging.Open && r.Staging.Seed == ""
+}
+
+// isDrilling reports whether a requested drill of volume is in progress.
 func isDrilling(view *store.View, volume swarm.VolumeID) bool {
 	return slices.ContainsFunc(view.RestoresOf(volume), func(r swarm.Restore) bool {
-		return r.Staging.Drill && !r.Staging.Automatic && !r.Staging.Open && !r.Phase.Ended()
+		return isRequestedDrill(r) && !r.Phase.Ended()
 	})
 }
 
@@ -182,11 +188,17 @@ func (t *term) launch(ctx context.Context, job restoreJob) error {
 		if job.upload != nil { // its sender may still be waiting
 			job.upload.Close()
 		}
+		kind := swarm.RestoreCanceled
 		if cause != nil && staging.Err() == nil {
-			kind, cause := t.explainFailure(staging, job, cause)
+			kind, cause = t.explainFailure(staging, job, cause)
 			if staging.Err() == nil {
 				controller.Persist(ctx, t.Log.With("volume", job.Volume), func() error { return t.failRestore(ctx, job.Restore, kind, cause) })
 			}
+		}
+		if cause != nil && preparesSeed(job.Restore) {
+			defer job.ended(seedFailure{cause, kind})
+		} else if job.ended != nil {
+			defer job.ended(cause)
 		}
 		return t.conclude(ctx, job.Restore)
 	})
@@ -195,6 +207,8 @@ func (t *term) launch(ctx context.Context, job restoreJob) error {
 
 // environmentError is a failure that says nothing about the backup, such as a full disk.
 type environmentError struct{ error }
+
+func (e environmentError) Unwrap() error { return e.error }
 
 // failureKind keeps a drill from blaming the backup for a problem of a node or a backup target.
 func (t *term) failureKind(job restoreJob, cause error) swarm.RestoreFailure {
@@ -211,7 +225,10 @@ func (t *term) failureKind(job restoreJob, cause error) swarm.RestoreFailure {
 	if job.Staging.Drill && (environment || (network || wire.Lost(cause)) && !timedOut || unreadable || nodeFailed) {
 		return swarm.RestoreInterrupted
 	}
-	if job.Staging.Automatic {
+	if _, masking := errors.AsType[maskError](cause); masking && job.Staging.Drill {
+		return seeding.MaskFailed
+	}
+	if job.verifiedLightly() {
 		return automaticFailure(view, job, cause)
 	}
 	return ""

@@ -38,6 +38,9 @@ func (t *term) addClients(ctx context.Context, job *restoreJob) error {
 	if record, _ := view.Stack(job.Service.Stack()); record.Preview != nil && view.VolumeOwner(job.Volume) == record.Name {
 		job.Staging.Preview = cmp.Or(record.LogKey, string(record.Name))
 	}
+	if job.unused {
+		return nil
+	}
 	var clients []swarm.ServiceID
 	for record := range view.EachStack() {
 		own := record.Name == job.Service.Stack()

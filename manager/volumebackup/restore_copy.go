@@ -189,6 +189,10 @@ func (t *term) readFrom(view *store.View, job *restoreJob, from copies.Copy) err
 	if job.from = from; from.Kind == copies.Backup {
 		return nil
 	}
+	if from.Kind == copies.Seed && from.Node == "" { // see recipe.seed
+		job.Staging.Seed, job.copiesSeed = from.ID, true
+		return nil
+	}
 	if !t.Store.Speaks(swarm.ChangeLevel) {
 		return errOlderManagers
 	}

@@ -137,9 +137,9 @@ func (t *term) receiveUpload(ctx context.Context, job *restoreJob) (err error) {
 	return err
 }
 
-// removeUpload deletes the dump that receiveUpload may have stored for a restore.
+// removeUpload deletes the dump that receiveUpload or mask may have stored for a restore.
 func (t *term) removeUpload(ctx context.Context, r swarm.Restore) error {
-	if r.Staging.Copy != copies.File {
+	if r.Staging.Copy != copies.File && !preparesSeed(r) {
 		return nil
 	}
 	return t.Nodes.ServeBackup(ctx, r.To, swarm.BackupRequest{Volume: r.Volume, ID: r.ID, Task: swarm.RemoveBackup})

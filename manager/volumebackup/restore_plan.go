@@ -38,6 +38,11 @@ type restoreJob struct {
 	directories []string      // set if only these are restored, because other replicas share the copy
 	next        []restoreStep // the further restores that the request asks for
 	upload      io.ReadCloser // the file that takes the place of a backup
+
+	copiesSeed bool // its files are those of the recipe's seed, or none if Staging.Seed is empty
+	recipe     recipe
+	unused     bool        // no service has run on the volume, so none has to stop or start
+	ended      func(error) // if set, receives the result of its staging
 }
 
 // planFrom checks a request, and decides which of the source's copies to restore where.
@@ -58,6 +63,12 @@ func (t *term) planFrom(ctx context.Context, view *store.View, request control.R
 		return job, err
 	}
 	from := steps[0].from
+	if from.Kind == copies.Seed {
+		return job, errors.New("a seed may be masked, so it cannot be restored; to fill another environment, pass --from and --mask")
+	}
+	if request.Mask {
+		return t.planMasked(ctx, view, l, request, steps)
+	}
 	if l.usesInPlace(request, steps[0], list) {
 		job, err = t.planUndo(ctx, view, from)
 		if asItIs := err == nil && (request.SkipVerify || !t.loginMayDiffer(ctx, view, job)); asItIs || len(l.services) == 0 {
@@ -70,6 +81,22 @@ func (t *term) planFrom(ctx context.Context, view *store.View, request control.R
 		request.Node = "" // it only said which copy is meant
 		return t.planStaged(ctx, view, l, request, steps)
 	}
+	return job, err
+}
+
+// planMasked is planStaged for a backup that passes through its mask.
+func (t *term) planMasked(ctx context.Context, view *store.View, l layout, request control.RestoreRequest, steps []restoreStep) (restoreJob, error) {
+	from := steps[0].from
+	if from.Volume == request.Volume {
+		return restoreJob{}, errors.New("masking would destroy the volume's own data; name another volume with --from")
+	}
+	r, err := t.maskingRecipe(ctx, view, from)
+	if err != nil {
+		return restoreJob{}, err
+	}
+	steps[0].from = r.seed()
+	job, err := t.planStaged(ctx, view, l, request, steps)
+	job.from, job.recipe = from, r
 	return job, err
 }
 

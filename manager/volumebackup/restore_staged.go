@@ -28,7 +28,6 @@ const (
 
 	spacePollInterval = 2 * time.Second
 	minFreeSpace      = 64 << 20 // bytes that a staged copy leaves for the node's other volumes
-	spaceAdvice       = "free some space there; a restore can also use another node, with --node"
 )
 
 // stage runs the phases before the switch. If it returns nil, the record has moved past them.
@@ -44,22 +43,23 @@ func (t *term) stage(ctx context.Context, job *restoreJob) error {
 	if err != nil {
 		return environmentError{err}
 	}
-	node, staged := job.To, job.StagedVolume() // read here, because the steps modify job
+	watched := job.Restore // read here, because the steps modify job
 	reserve := min(minFreeSpace, free/10)
-	if job.Staging.Automatic {
+	if job.Staging.Automatic || job.Staging.Seed != "" {
 		reserve = free / 2
 	}
-	t.jobs.Go(func() { stop(t.watchSpace(ctx, node, staged, reserve)) })
+	t.jobs.Go(func() { stop(t.watchSpace(ctx, watched, reserve)) })
 
 	drill := job.Staging.Drill
-	databaseFiles := job.backup.Files && job.database() != "" && !job.Staging.SkipVerify && (!drill || job.Staging.Open)
+	seeded := job.Staging.Seed != ""
+	databaseFiles := job.backup.Files && job.database() != "" && (!job.Staging.SkipVerify || seeded) && (!drill || job.Staging.Open)
 	for _, step := range []struct {
 		phase  swarm.RestorePhase
 		needed bool
 		run    func(context.Context, *restoreJob) error
 	}{
 		{swarm.RestorePreparing, true, t.prepare},
-		{swarm.RestorePreparing, databaseFiles && !drill && (t.foreign(job) || job.Staging.Source != ""), t.expectDatabase},
+		{swarm.RestorePreparing, databaseFiles && !drill && !job.Staging.SkipVerify && (t.foreign(job) || job.Staging.Source != ""), t.expectDatabase},
 		{swarm.RestorePreparing, databaseFiles && t.foreign(job), t.adoptFiles},
 		{swarm.RestorePreparing, databaseFiles && !t.foreign(job), t.testLogin},
 		{swarm.RestoreHolding, !drill, t.stopVolume},
@@ -68,6 +68,8 @@ func (t *term) stage(ctx context.Context, job *restoreJob) error {
 		{swarm.RestoreLoading, databaseFiles, t.keepLogin},
 		{swarm.RestoreVerifying, job.Staging.Open, t.serve}, // ends only with an error
 		{swarm.RestoreVerifying, !job.Staging.SkipVerify, t.verifyMigrated},
+		{swarm.RestoreVerifying, drill && seeded && job.service.Backup.Mask != nil, t.mask},
+		{swarm.RestoreVerifying, drill && seeded, t.keepSeed},
 	} {
 		if !step.needed {
 			continue
@@ -135,8 +137,8 @@ func (t *term) checkSpace(ctx context.Context, job *restoreJob) (free int64, err
 		if free >= need {
 			return nil
 		}
-		err = fmt.Errorf("node %s has %s free, but the restored copy needs about %s; %s",
-			hostname(t.Store.View(), job.To), bytesize.Text(free), bytesize.Text(need), spaceAdvice)
+		err = noRoom(job.Restore, fmt.Sprintf("node %s has %s free, but the restored copy needs about %s",
+			hostname(t.Store.View(), job.To), bytesize.Text(free), bytesize.Text(need)))
 		if yielding {
 			return err
 		}
@@ -145,17 +147,25 @@ func (t *term) checkSpace(ctx context.Context, job *restoreJob) (free int64, err
 	return free, err
 }
 
+// noRoom returns the error of a restore whose node lacks disk space.
+func noRoom(r swarm.Restore, text string) error {
+	if text += "; free some space there"; r.Staging.Seed == "" {
+		text += "; a restore can also use another node, with --node"
+	}
+	return roomError{publicError{text: text}}
+}
+
 // watchSpace returns an error once a node has less than the given number of bytes free, and nil
 // when ctx is done.
-func (t *term) watchSpace(ctx context.Context, node swarm.NodeID, staged swarm.VolumeID, least int64) error {
+func (t *term) watchSpace(ctx context.Context, r swarm.Restore, least int64) error {
 	meter := t.extensions().volumes
 	for sleep.For(ctx, spacePollInterval) == nil {
 		if meter == nil {
 			continue
 		}
 		// Measuring a volume that does not exist avoids a walk over the files.
-		if _, free, err := meter.MeasureVolume(ctx, node, staged+"-none"); err == nil && free < least {
-			return environmentError{fmt.Errorf("node %s ran out of space for the restored copy; %s", hostname(t.Store.View(), node), spaceAdvice)}
+		if _, free, err := meter.MeasureVolume(ctx, r.To, r.StagedVolume()+"-none"); err == nil && free < least {
+			return environmentError{noRoom(r, fmt.Sprintf("node %s ran out of space for the restored copy", hostname(t.Store.View(), r.To)))}
 		}
 	}
 	return nil
@@ -171,6 +181,8 @@ func (t *term) prepare(ctx context.Context, job *restoreJob) error {
 	}
 	var err error
 	switch view := t.Store.View(); {
+	case job.copiesSeed:
+		err = t.copySeed(ctx, job)
 	case job.upload != nil:
 		err = t.receiveUpload(ctx, job)
 	case job.Staging.Copy != "":
@@ -232,20 +244,27 @@ func (t *term) unpackBackup(ctx context.Context, backup swarm.Backup, node swarm
 	return t.pipeBackup(ctx, backup, func(input io.ReadCloser) error { return t.Nodes.UnpackVolume(ctx, node, into, input, backup.Tree) })
 }
 
-// load starts the service on the empty staged copy and pipes the dump to its restore command.
-func (t *term) load(ctx context.Context, job *restoreJob) error {
+// startServer starts the service on the staged copy, and returns the variables for its built-in commands.
+func (t *term) startServer(ctx context.Context, job *restoreJob) (_ swarm.TaskID, env []string, _ error) {
 	policy, settle := job.service.Backup, minHealthyTime
 	if policy.Type != "" || job.exits {
 		settle = 0
 	}
 	env, err := t.databaseEnv(ctx, policy.Type, job.service.Task)
 	if err != nil {
-		return environmentError{err}
+		return "", nil, environmentError{err}
 	}
 	task, err := t.startTask(ctx, job, settle)
-	if err == nil && job.Staging.Automatic && policy.Type != "" {
+	if err == nil && (job.Staging.Automatic || preparesSeed(job.Restore)) && policy.Type != "" {
 		err = t.command(ctx, swarm.ExecRequest{Task: task, Args: dbdump.Connect(policy.Type), Env: env}, nil, io.Discard)
 	}
+	return task, env, err
+}
+
+// load starts the service on the empty staged copy and pipes the dump to its restore command.
+func (t *term) load(ctx context.Context, job *restoreJob) error {
+	policy := job.service.Backup
+	task, env, err := t.startServer(ctx, job)
 	if err != nil {
 		return fmt.Errorf("the service did not start on an empty volume: %w", startError{err})
 	}
@@ -322,7 +341,8 @@ func (t *term) pipeBackup(ctx context.Context, backup swarm.Backup, use func(io.
 // verify command in it. Some servers read their files only when they start.
 func (t *term) verify(ctx context.Context, job *restoreJob) error {
 	policy, settle := *job.service.Backup, verifyTime
-	if job.Staging.Automatic && policy.Type != "" { // in place of the health check; see runs.RestoreSpec
+	run := *job
+	if run.Staging.Automatic = job.verifiedLightly(); run.Staging.Automatic && policy.Type != "" { // in place of the health check; see runs.RestoreSpec
 		policy.Verify.Command = dbdump.Connect(policy.Type)
 	}
 	if job.exits {
@@ -330,7 +350,7 @@ func (t *term) verify(ctx context.Context, job *restoreJob) error {
 			return nil
 		}
 	}
-	task, err := t.startTask(ctx, job, settle)
+	task, err := t.startTask(ctx, &run, settle)
 	if errors.Is(err, errCompleted) && job.service.Restart.Condition != swarm.RestartAny && job.service.Task.Health == nil && len(policy.Verify.Command) == 0 {
 		return nil // the service is allowed to finish
 	}

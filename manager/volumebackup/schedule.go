@@ -44,6 +44,7 @@ func (t *term) reconcile(ctx context.Context) error {
 		t.jobs.Start(ctx, "backups on leaving nodes", t.evacuate)
 	}
 	t.jobs.Start(ctx, "backups without retention", func(ctx context.Context) error { return t.pruneUnretained(ctx, volumeOf) })
+	t.jobs.Start(ctx, "old seeds", func(ctx context.Context) error { return t.pruneSeeds(ctx, targets) })
 	t.postponed = postponed
 	if len(targets) > 0 {
 		t.startImports(ctx)

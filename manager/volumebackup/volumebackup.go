@@ -106,6 +106,8 @@ type term struct {
 	cancels sync.Map // context.CancelCauseFunc of each running backup, by swarm.VolumeID
 	drills  sync.Map // time.Time of this leader's last attempt at a drill that has no result, by swarm.VolumeID
 
+	seeding chan struct{} // has an element while a seed is being prepared
+
 	retries   controller.Retries[string] // of periodic work
 	scheduled time.Time                  // when the schedules were last due
 	postponed map[scheduled]postponement // used only on the Lead goroutine
@@ -114,7 +116,7 @@ type term struct {
 // Lead runs scheduled and requested backups and restores until ctx is done. The next leader retries
 // an interrupted backup, and resumes or fails an interrupted restore.
 func (m *Controller) Lead(ctx context.Context, contents Contents, users Users) error {
-	t := &term{Controller: m, contents: contents, users: users}
+	t := &term{Controller: m, contents: contents, users: users, seeding: make(chan struct{}, 1)}
 	defer t.jobs.Wait()
 	if err := t.failInterrupted(ctx); err != nil {
 		return err
@@ -141,6 +143,7 @@ func (t *term) tick(ctx context.Context) error {
 	if view := t.Store.View(); slices.ContainsFunc(view.Restores(), func(r swarm.Restore) bool { return previewRemoved(view, r) }) {
 		t.jobs.Start(ctx, "data of removed previews", t.purgePreviews)
 	}
+	t.fillPreviews(ctx, t.Store.View())
 	return t.advanceRestores(ctx)
 }
 
