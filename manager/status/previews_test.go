@@ -1,6 +1,8 @@
 package status
 
 import (
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -46,5 +48,37 @@ func TestIdlePreviewIsHealthy(t *testing.T) {
 	goal := Goal{Stacks: []swarm.StackName{"pr-42-shop"}, Accepted: true}
 	if outcome, _, done := snap.JudgeAll(goal, Progress{}); !done || outcome.Code != CodeHealthy {
 		t.Errorf("wait = %+v, want healthy", outcome)
+	}
+}
+
+func TestOnlyAFailedMaskOfPreviewDataIsAProblemOfProduction(t *testing.T) {
+	head := swarm.Rendered{Revision: "main@sha1:1", Content: "1"}
+	record := swarm.StackRecord{Name: "shop", Head: head, Accepted: head, Healthy: head, Rollout: swarm.Rollout{ID: 1, To: head, Phase: swarm.PhaseHealthy}}
+	preview := record
+	preview.Name, preview.Preview = "pr-42-shop", &swarm.Preview{Name: "pr-42", Source: "main"}
+	snap := Snapshot{Stacks: []swarm.StackRecord{preview, record}, Content: func(swarm.Digest) (*swarm.Stack, bool) {
+		return &swarm.Stack{Services: []swarm.Service{{Name: "db", Mode: swarm.Replicated, Backup: &swarm.BackupPolicy{Volume: "data"}}}}, true
+	}}
+	before := New(snap)
+	seed := swarm.Restore{Volume: "shop/data", Service: "shop/db", Backup: "b", Staging: swarm.Staging{Drill: true, Seed: "s"}}
+	fill := swarm.Restore{Volume: "pr-42-shop/data", Service: "pr-42-shop/db", Backup: "b", Staging: swarm.Staging{Source: "shop/data", Seed: "s"}}
+	for _, phase := range []swarm.RestorePhase{swarm.RestoreFailed, swarm.RestoreLoading} {
+		seed.Phase, fill.Phase = phase, phase
+		snap.Restores = []swarm.Restore{fill, seed}
+		if got := New(snap).Problems; len(got) != len(before.Problems) {
+			t.Errorf("restores in phase %s cause the problems %+v", phase, got)
+		}
+	}
+	if step := RestoreOf(snap, seed).Step; !strings.HasPrefix(step, "preparing a seed") {
+		t.Errorf("the drill's step is %q", step)
+	}
+
+	snap.Stacks[1].Drills = map[swarm.VolumeID]swarm.DrillHistory{"shop/data": {SeedProblem: "line 3 failed"}}
+	after := New(snap)
+	reported := slices.ContainsFunc(after.Problems, func(p Problem) bool {
+		return p.Code == codeMaskFailed && p.Command == "gitswarm volume open shop/data" && strings.Contains(p.Text, "line 3 failed")
+	})
+	if !reported || after.Healthy != before.Healthy {
+		t.Errorf("got problems %+v and %+v healthy stacks", after.Problems, after.Healthy)
 	}
 }

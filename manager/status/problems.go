@@ -99,6 +99,7 @@ func (s Snapshot) problems(stacks []Stack) []Problem {
 		s.constraintProblems(),
 		s.anonymousMoveProblems(),
 		s.dataProblems(),
+		s.maskProblems(),
 		s.strayDataProblems(),
 		s.recoveryProblems(),
 		s.cronProblems(),

@@ -25,6 +25,7 @@ type Restore struct {
 	Began  *time.Time `json:"began,omitempty"`
 	Source string     `json:"source,omitempty" doc:"volume that the backup belongs to, if it is another one"`
 	Drill  bool       `json:"drill,omitempty" doc:"a restore drill: the volume is not touched"`
+	Seed   string     `json:"seed,omitempty" doc:"ID of the seed that a drill prepares, or that a restore copies"`
 
 	Undo string `json:"undo,omitempty" doc:"ID of the data that was set aside and is brought back instead of a backup"`
 	Copy string `json:"copy,omitempty" doc:"ID of the copy that is restored instead of a backup, or file for an upload"`
@@ -40,7 +41,7 @@ type Restore struct {
 // RestoreOf returns the API view of a restore.
 func RestoreOf(s Snapshot, r swarm.Restore) Restore {
 	view := Restore{
-		Note: s.skippedBackup(r), Undo: r.Staging.Undo, Copy: r.Staging.Copy, Replicas: string(r.Slots), Set: r.Staging.Set,
+		Note: s.skippedBackup(r), Undo: r.Staging.Undo, Copy: r.Staging.Copy, Replicas: string(r.Slots), Set: r.Staging.Set, Seed: r.Staging.Seed,
 		Volume: s.shown(r.Volume), ID: r.ID, Backup: r.Backup, Phase: r.Phase.String(), Since: r.Since,
 		Node: s.listedHostname(r.To), Problem: r.Problem, By: r.By,
 		Began: optionalTime(r.Staging.Began), Drill: r.Staging.Drill, Warning: r.Staging.Warning, Failure: string(r.Staging.Failure),
@@ -52,6 +53,9 @@ func RestoreOf(s Snapshot, r swarm.Restore) Restore {
 		view.Step = swarm.RestoreHolding.Describe() // there is no backup to read
 	} else if r.Staging.Copy != "" && r.Phase == swarm.RestorePreparing {
 		view.Step = "reading " + copies.Describe(r.Staging.Copy)
+	}
+	if r.Staging.Drill && r.Staging.Seed != "" && view.Step != "" {
+		view.Step = "preparing a seed: " + view.Step
 	}
 	if r.Staging.Source != r.Volume {
 		view.Source = s.shown(r.Staging.Source)
