@@ -39,20 +39,38 @@ func (c *treeCopy) directory(from, to string) error {
 	if err := os.Mkdir(to, 0o700); err != nil {
 		return err
 	}
-	entries, err := os.ReadDir(from)
-	if err != nil {
+	if err := c.entries(from, to); err != nil {
 		return err
-	}
-	for _, entry := range entries {
-		if err := c.entry(filepath.Join(from, entry.Name()), filepath.Join(to, entry.Name())); err != nil {
-			return err
-		}
 	}
 	var stat unix.Stat_t
 	if err := unix.Stat(from, &stat); err != nil {
 		return &os.PathError{Op: "stat", Path: from, Err: err}
 	}
 	return Attributes(from, to, &stat)
+}
+
+// namesAtOnce bounds the memory that a large directory takes.
+const namesAtOnce = 1024
+
+func (c *treeCopy) entries(from, to string) error {
+	dir, err := os.Open(from)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	for {
+		names, err := dir.Readdirnames(namesAtOnce)
+		if errors.Is(err, io.EOF) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		for _, name := range names {
+			if err := c.entry(filepath.Join(from, name), filepath.Join(to, name)); err != nil {
+				return err
+			}
+		}
+	}
 }
 
 func (c *treeCopy) entry(from, to string) error {
@@ -92,18 +110,22 @@ func (c *treeCopy) entry(from, to string) error {
 // copyAtOnce bounds how much is copied before a copy that is called off ends.
 const copyAtOnce = 64 << 20
 
-// copyData copies the parts of a file that hold data.
+// copyData shares the blocks of a file where the file system has reflinks, as XFS and Btrfs do. Otherwise it
+// copies the parts that hold data, which io.CopyN does with copy_file_range(2).
 func copyData(ctx context.Context, from, to string, size int64) (err error) {
-	in, err := os.Open(from)
+	in, err := open(from, unix.O_RDONLY)
 	if err != nil {
 		return err
 	}
 	defer in.Close()
-	out, err := os.OpenFile(to, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	out, err := open(to, unix.O_CREAT|unix.O_EXCL|unix.O_WRONLY)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, out.Close()) }()
+	if size == 0 || unix.IoctlFileClone(int(out.Fd()), int(in.Fd())) == nil {
+		return nil
+	}
 	if err := out.Truncate(size); err != nil {
 		return err
 	}
@@ -132,6 +154,19 @@ func copyData(ctx context.Context, from, to string, size int64) (err error) {
 		at = end
 	}
 	return nil
+}
+
+// open is os.OpenFile without the attempt to add the file to the poller, which takes five system calls.
+func open(name string, flags int) (*os.File, error) {
+	for {
+		fd, err := unix.Open(name, flags|unix.O_CLOEXEC, 0o600)
+		if err == nil {
+			return os.NewFile(uintptr(fd), name), nil
+		}
+		if err != unix.EINTR { // possible on FUSE
+			return nil, &os.PathError{Op: "open", Path: name, Err: err}
+		}
+	}
 }
 
 // Attributes gives a copy the owner, mode, extended attributes and times of
