@@ -92,3 +92,28 @@ func TestImageSizesAreReadOncePerInterval(t *testing.T) {
 		expect(ImageStats{Bytes: 321, DiskPressure: true})
 	})
 }
+
+// seedOnDisk is a seed that takes the space of one image.
+type seedOnDisk struct {
+	seedStore
+	disk *smallDisk
+}
+
+func (s seedOnDisk) FreeSeeds(incoming int64) ([]swarm.AsideCopy, error) {
+	if !s.disk.DiskPressure(incoming) {
+		return nil, nil
+	}
+	s.disk.capacity++
+	return []swarm.AsideCopy{{ID: "seed-1"}}, nil
+}
+
+func TestSeedsAreDeletedBeforeImages(t *testing.T) {
+	bubble(t, func(n *node) {
+		synctest.Wait()
+		disk := &smallDisk{capacity: 1, images: []swarm.NodeImage{{Manifest: "unused", LastUsed: time.Now(), Use: swarm.ImageUnused}}}
+		n.agent.runtime.seedStore = seedOnDisk{disk: disk}
+		if freed := n.agent.collectImages(n.t.Context(), disk, 1); !freed || len(disk.images) != 1 {
+			t.Errorf("freed = %v, and %d images are left; want room for the pull, and the image", freed, len(disk.images))
+		}
+	})
+}

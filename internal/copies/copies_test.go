@@ -152,3 +152,21 @@ func TestRestoreTakesAnyCopyOnlyIfTheDataIsLost(t *testing.T) {
 		}
 	}
 }
+
+func TestASeedIsListedLastAndNeverChosen(t *testing.T) {
+	seed := swarm.AsideCopy{Volume: volume, ID: "seed-1", Reason: swarm.AsideSeed, Since: hour(4)}
+	s := copies.State{Now: hour(5), Nodes: []swarm.Node{node("w1", swarm.NodeReady, seed)}}
+	list := copies.Of(volume, s)
+	expectIDs(t, list.OfKind(copies.Seed), "seed-1")
+	expectIDs(t, list.Awaiting(0, s))
+	expectIDs(t, list.NewerThan(copies.Copy{ID: copies.File, Taken: hour(1)}))
+	if c, err := list.ForRestore(s.Now); err == nil {
+		t.Errorf("a restore takes %s", c.Describe())
+	}
+	if c, found := list.ForUndo(); found {
+		t.Errorf("an undo takes %s", c.Describe())
+	}
+
+	s.Backups = []swarm.Backup{{Volume: volume, ID: "backup", Node: "w1", Began: hour(1), Ended: hour(1)}}
+	expectIDs(t, copies.Of(volume, s), "backup", "seed-1")
+}

@@ -110,3 +110,16 @@ func TestUndoNeverFallsBackToOlderData(t *testing.T) {
 		c.wantError(err, "node alpha, which has the data, is unreachable")
 	})
 }
+
+func TestASeedCanBePurgedButNotBroughtBack(t *testing.T) {
+	inRestorable(t, dumps(), func(c restorable) {
+		c.setAside("n1", swarm.AsideCopy{ID: "seed-1", Reason: swarm.AsideSeed, Since: time.Now()})
+		for _, id := range []string{"", "seed-1"} {
+			_, err := c.undo(id)
+			c.wantError(err, "no such data is set aside")
+		}
+		purged, err := c.PurgeAside(c.Context(), control.AsideRequest{Volume: "shop/data", ID: "seed-1"})
+		c.want("error", err, nil)
+		c.want("purged", purged, 1)
+	})
+}
