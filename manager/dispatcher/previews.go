@@ -38,13 +38,17 @@ func withPreview(view *store.View, stack swarm.StackName, parts stackParts) stac
 // assignedPreview describes a preview to the visitors of one of its stacks.
 func assignedPreview(preview previewenv.Preview, stack swarm.StackRecord) swarm.AssignedPreview {
 	state := previewenv.StateOf(stack)
-	if state.Phase == previewenv.Starting { // it may be waiting for another stack
-		state = preview.State()
+	whole := preview.State()
+	lacksData := whole.Cause == previewenv.LoadingData || whole.Cause == previewenv.NoData
+	if state.Phase == previewenv.Starting || lacksData { // it may be waiting for another stack
+		state = whole
 	}
 	assigned := swarm.AssignedPreview{
 		Stack: stack.Name, Source: preview.Source, Name: preview.Name, Commit: stack.Head.Revision.Commit(), Phase: string(state.Phase),
 	}
 	switch {
+	case lacksData:
+		assigned.Command = "gitswarm preview inspect " + preview.Name
 	case state.Cause == changelog.Building, state.Cause == changelog.BuildFailed:
 		assigned.Command = "gitswarm logs --build " + string(state.Stack)
 	case state.Phase == previewenv.Failed, state.Phase == previewenv.Stopped:
