@@ -39,4 +39,58 @@ type Preview struct {
 	Stacks      []string          `json:"stacks" doc:"stack names, for use with logs, ps and inspect"`
 	User        string            `json:"user,omitempty" doc:"user name for accessing the preview; not returned by list-previews"`
 	Password    string            `json:"password,omitempty" doc:"password for accessing the preview; not returned by list-previews"`
+
+	DataFrom  string            `json:"dataFrom,omitempty" doc:"source whose backups the volumes start with"`
+	Untrusted bool              `json:"untrusted,omitempty" doc:"it gets no data, because its commit may come from a fork"`
+	Data      []PreviewVolume   `json:"data,omitempty"`
+	Rehearsal *PreviewRehearsal `json:"rehearsal,omitempty" doc:"of the requested commit"`
+	Rehearses string            `json:"rehearses,omitempty" doc:"the preview whose rehearsal this temporary one runs"`
+}
+
+// PreviewVolume is the initial data of a preview's volume.
+type PreviewVolume struct {
+	Volume string                 `json:"volume"`
+	State  previewenv.VolumeState `json:"state" enum:"loading,seeded,empty,failed"`
+	Reason string                 `json:"reason,omitempty" doc:"why it is empty or has failed"`
+	From   string                 `json:"from,omitempty" doc:"volume whose backup it gets"`
+	Taken  time.Time              `json:"taken,omitzero" required:"false" doc:"when that backup began"`
+	Size   int64                  `json:"size,omitempty" doc:"bytes"`
+	Masked bool                   `json:"masked,omitempty"`
+}
+
+// PreviewRehearsal is the result of deploying a preview's commit over the running release, on fresh data.
+type PreviewRehearsal struct {
+	State   previewenv.RehearsalPhase `json:"state" enum:"rehearsing,passed,failed" doc:"passed even if a rollback would not work"`
+	Summary string                    `json:"summary"`
+	Why     string                    `json:"why,omitempty" doc:"the last failure; may quote a container's output"`
+	Logs    string                    `json:"logs,omitempty" doc:"stack whose logs explain the last failure"`
+
+	Steps      []RehearsalStep  `json:"steps,omitempty" doc:"the pre_start steps and jobs that ran"`
+	Tables     []RehearsalTable `json:"tables,omitempty" doc:"PostgreSQL tables that were locked, rewritten or dropped"`
+	Unobserved bool             `json:"unobserved,omitempty" doc:"tables may be incomplete"`
+	Rollback   string           `json:"rollback,omitempty" enum:"works,fails" doc:"absent if it was not checked"`
+	Checks     []RehearsalCheck `json:"checks,omitempty" doc:"what rollback is based on"`
+}
+
+// RehearsalStep is one run of a pre_start step or a job.
+type RehearsalStep struct {
+	Service string  `json:"service"`
+	Seconds float64 `json:"seconds"`
+	Failed  bool    `json:"failed,omitempty"`
+}
+
+// RehearsalTable is what a migration did to a table.
+type RehearsalTable struct {
+	Name         string  `json:"name"`
+	Size         int64   `json:"size" doc:"bytes before the migration"`
+	ReadSeconds  float64 `json:"readSeconds" doc:"longest time for which reads were blocked"`
+	WriteSeconds float64 `json:"writeSeconds" doc:"longest time for which writes were blocked"`
+	Change       string  `json:"change,omitempty" enum:"rewritten,dropped"`
+}
+
+// RehearsalCheck is how a service of the running release was judged on the migrated data.
+type RehearsalCheck struct {
+	Service string   `json:"service"`
+	Checked []string `json:"checked" doc:"such as health check or GET /"`
+	Failed  bool     `json:"failed,omitempty"`
 }

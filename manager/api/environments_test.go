@@ -49,7 +49,7 @@ func TestEveryRouteHidesOtherEnvironments(t *testing.T) {
 		"scale": `{"replicas":{"web":0}}`, "rollback": `{"to":"abcdef"}`, "expedite": `{"reason":"x"}`, "approve": `{"plan":"p-both"}`,
 		"port-forward": `{"target":"dns/web","port":80}`, "copy-files": `{"target":"dns/web","path":"/"}`,
 		"get-key": "?key=a", "put-keys": `{"keys":[{"key":"a"}]}`, "remove-keys": `{"key":"a"}`,
-		"apply-preview": `{"name":"x","ref":"x","source":"infra"}`, "extend-preview": "?source=infra", "remove-preview": "?source=infra",
+		"apply-preview": `{"name":"x","ref":"x","source":"infra"}`, "extend-preview": "?source=infra", "remove-preview": "?source=infra", "reset-preview": "?source=infra",
 		"inspect-preview": "?source=infra", "share-preview": "?source=infra", "revoke-preview-links": "?source=infra", "open-preview": `?source=infra {"url":"x"}`,
 	}
 	server.registerRoutes()

@@ -31,7 +31,7 @@ func commandsByOperation() map[string][]string {
 
 		"plan": {"plan"}, "plan-outage": {"plan --without"}, "plan-tree": {"plan DIRECTORY"}, "sync-source": {"source sync"}, "apply": {"stack apply"}, "up": {"up"}, "down": {"down"}, "get-local": nil,
 		"list-previews": {"preview ls"}, "inspect-preview": {"preview inspect"}, "apply-preview": {"preview apply"}, "extend-preview": {"preview extend"}, "remove-preview": {"preview rm"},
-		"share-preview": {"preview share"}, "revoke-preview-links": {"preview share --revoke"}, "open-preview": {"ui"},
+		"share-preview": {"preview share"}, "revoke-preview-links": {"preview share --revoke"}, "open-preview": {"ui"}, "reset-preview": {"preview reset"},
 
 		"approve": {"approve"}, "retry": {"retry"}, "rollback": {"rollback"}, "promote": {"canary promote"}, "expedite": {"stack expedite"}, "redeploy": {"restart --pull"}, "restart": {"restart"}, "scale": {"scale"},
 		"stop": {"stop"}, "start": {"start"}, "port-forward": {"port-forward"}, "copy-files": {"cp"},

@@ -44,6 +44,7 @@ func (s *Server) previewRoutes(to router) {
 	add(to, acting("apply-preview", "/v1/previews", "Deploy a preview of a pull request alongside production"), s.applyPreview)
 	add(to, reading("inspect-preview", "/v1/previews/{preview}", "Show a preview with its password"), s.inspectPreview)
 	add(to, acting("extend-preview", "/v1/previews/{preview}/extend", "Extend the TTL of a preview"), s.extendPreview)
+	add(to, acting("reset-preview", "/v1/previews/{preview}/reset", "Begin to replace a preview's data with fresh data"), s.resetPreview)
 	add(to, huma.Operation{
 		OperationID: "remove-preview", Method: http.MethodDelete, Path: "/v1/previews/{preview}",
 		Summary: "Remove a preview and all its resources", DefaultStatus: http.StatusOK,
@@ -181,6 +182,10 @@ func previewsOf(snap Snapshot, all []previewenv.Preview) []Preview {
 				reasons = append(reasons, why)
 			}
 		}
+		if state.Cause == previewenv.LoadingData || state.Cause == previewenv.NoData {
+			reasons = []string{state.Why}
+		}
+		addPreviewData(&p, snap, preview)
 		p.Why = status.HostNames(snap.Nodes).Replace(strings.Join(reasons, "; "))
 		list = append(list, p)
 	}

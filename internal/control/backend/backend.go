@@ -155,6 +155,8 @@ type Backups interface {
 	CancelRestore(ctx context.Context, volume swarm.VolumeID, by string) error
 	BeginUndo(ctx context.Context, request control.AsideRequest, by string) (swarm.Restore, error)
 	PurgeAside(ctx context.Context, request control.AsideRequest) (purged int, err error)
+	// ResetPreview has the volumes of a preview replaced with fresh data. It does not wait for that.
+	ResetPreview(ctx context.Context, source swarm.SourceID, name, by string) error
 }
 
 // Previews starts previews that were scaled to zero, and admits their visitors.

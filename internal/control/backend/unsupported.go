@@ -186,6 +186,9 @@ func (Unsupported) BeginUndo(context.Context, control.AsideRequest, string) (swa
 func (Unsupported) PurgeAside(context.Context, control.AsideRequest) (int, error) {
 	return 0, ErrUnsupported
 }
+func (Unsupported) ResetPreview(context.Context, swarm.SourceID, string, string) error {
+	return ErrUnsupported
+}
 
 func (Unsupported) PreviewLogin(context.Context, swarm.SourceID, string) (control.PreviewLogin, error) {
 	return control.PreviewLogin{}, ErrUnsupported

@@ -45,7 +45,7 @@ func RequirementsFor(operation string) (Requirements, bool) {
 
 	case "open-preview":
 		return Requirements{Role: swarm.UserViewer, Bound: true}, true
-	case "share-preview", "revoke-preview-links":
+	case "share-preview", "revoke-preview-links", "reset-preview":
 		return Requirements{Role: swarm.UserCI, Bound: true}, true
 
 	case "list-variables":
