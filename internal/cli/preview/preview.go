@@ -36,7 +36,7 @@ func Command(a *cli.App) *cobra.Command {
 			"You set the limits and permissions for previews under `previews:` in the repository's gitswarm.yaml.",
 		Example: "  gitswarm preview apply --name pr-42 --ref refs/pull/42/head --wait\n  gitswarm preview ls\n  gitswarm preview rm pr-42",
 	}
-	cmd.AddCommand(applyCommand(a), listCommand(a), inspectCommand(a), shareCommand(a), extendCommand(a), removeCommand(a))
+	cmd.AddCommand(applyCommand(a), listCommand(a), inspectCommand(a), shareCommand(a), extendCommand(a), resetCommand(a), removeCommand(a))
 	return cmd
 }
 
@@ -51,6 +51,8 @@ func applyCommand(a *cli.App) *cobra.Command {
 			"Without --stack, the preview contains the stacks that REF changes or that --image concerns, and the\n" +
 			"stacks that they depend on. A request for the same commit keeps the earlier images and variables.\n\n" +
 			"The command prints the preview's URLs to standard output and its login credentials to standard error.\n\n" +
+			"If the preview starts with data, --wait also waits for the data and for the rehearsal of the migration.\n" +
+			"The exit code is 1 if either fails.\n\n" +
 			"If a stack is rejected, nothing is changed and the exit code is 4. If REF changes no stack, there is\n" +
 			"no preview afterwards and the exit code is 0.",
 		Example: "  gitswarm preview apply --name pr-42 --ref 3f2c91ab04d7c1d4be5c8f1e0b7a9d2f6e4c3b21 --ttl 3d --wait\n" +
@@ -124,33 +126,7 @@ func apply(ctx context.Context, a *cli.App, request control.PreviewRequest, wait
 	if err != nil || !wait.Wait {
 		return err
 	}
-	goal := status.Goal{Accepted: true}
-	for _, stack := range preview.Stacks {
-		goal.Stacks = append(goal.Stacks, swarm.StackName(stack))
-	}
-	stderrApp := *a
-	stderrApp.Stdout = a.Stderr // stdout is reserved for the preview's URLs
-	err = cli.AwaitGoal(ctx, &stderrApp, goal, wait.Timeout)
-	if _, ended := errors.AsType[*cli.ExitError](err); err != nil && !ended {
-		return err
-	}
-	var previews []control.Preview
-	if listErr := a.Get(ctx, "/v1/previews", nil, &previews); listErr != nil {
-		return cmp.Or(err, fmt.Errorf("check which commit preview %s runs: %w", preview.Name, listErr))
-	}
-	return cmp.Or(superseded(previews, preview), err)
-}
-
-// superseded returns an error if another request has given the preview another commit. The result of
-// waiting for its stacks is then that of the other commit.
-func superseded(previews []control.Preview, applied control.Preview) error {
-	for _, p := range previews {
-		own, current := swarm.Revision(applied.Revision), swarm.Revision(p.Revision)
-		if p.Name == applied.Name && p.Source == applied.Source && current.Commit() != own.Commit() {
-			return &cli.ExitError{Code: status.CodeSuperseded, Err: fmt.Errorf("preview %s: %s was superseded by %s", p.Name, own.Short(), current.Short())}
-		}
-	}
-	return nil
+	return awaitCommit(ctx, a, preview, wait.Timeout)
 }
 
 // printLogin tells how to reach a preview, apart from its URLs.
@@ -181,7 +157,8 @@ func listCommand(a *cli.App) *cobra.Command {
 	return a.ListFlags(&cobra.Command{
 		Use: "ls", Short: "List previews", Example: "  gitswarm preview ls", Args: cobra.NoArgs,
 		Long: "List previews. STATE is the result of the commit in REVISION: building, starting, healthy, idle, stopped\n" +
-			"or failed. A line below the table tells if a preview has failed, or still serves an earlier commit.",
+			"or failed. A line below the table tells if a preview has failed, or still serves an earlier commit.\n" +
+			"Others tell if it is waiting for its data, and the result of its rehearsal.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			previews := []control.Preview{}
 			return a.List(cmd, "/v1/previews", &previews, func(bool) {
@@ -192,6 +169,7 @@ func listCommand(a *cli.App) *cobra.Command {
 				list.Write(a.Stdout)
 				for _, p := range previews {
 					printProblem(a.Stdout, p)
+					printDataBriefly(a.Stdout, p)
 				}
 			})
 		},
@@ -202,7 +180,8 @@ func inspectCommand(a *cli.App) *cobra.Command {
 	var source string
 	cmd := &cobra.Command{
 		Use: "inspect NAME", Short: "Show a preview's state, URLs and password", Example: "  gitswarm preview inspect pr-42", Args: cobra.ExactArgs(1),
-		Long: "Show a preview's state, URLs and password. The command changes nothing, and does not start an idle preview.",
+		Long: "Show a preview's state, URLs and password, the data that it started with, and the result of its rehearsal.\n" +
+			"The command changes nothing, and does not start an idle preview.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var p control.Preview
 			if err := a.Get(cmd.Context(), "/v1/previews/"+url.PathEscape(args[0]), sourceQuery(source), &p); err != nil {
@@ -211,6 +190,8 @@ func inspectCommand(a *cli.App) *cobra.Command {
 			return a.Show(p, func(bool) {
 				fmt.Fprintf(a.Stdout, "%s at %s: %s\n", p.Name, swarm.Revision(p.Revision).Short(), state(p))
 				printProblem(a.Stdout, p)
+				printData(a.Stdout, p)
+				printRehearsal(a.Stdout, p.Rehearsal)
 				for _, service := range slices.Sorted(maps.Keys(p.Images)) {
 					fmt.Fprintf(a.Stdout, "%s has the image %s\n", service, p.Images[service])
 				}
