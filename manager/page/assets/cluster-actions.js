@@ -55,6 +55,13 @@ export const extendPreview = (name, source) => ({
 });
 
 /** @type {(name: string, source?: string) => Action} */
+export const resetPreview = (name, source) => ({
+  name: "Reset", command: `gitswarm preview reset ${name}${sourceFlag(source)}`, role: "ci", danger: true,
+  confirm: `${name} will start again with fresh data. Everything that was entered into it will be lost.`,
+  send: () => mutate("POST", `v1/previews/${segment(name)}/reset`, undefined, { source }),
+});
+
+/** @type {(name: string, source?: string) => Action} */
 export const removePreview = (name, source) => ({
   name: "Remove", command: `gitswarm preview rm ${name}${sourceFlag(source)}`, role: "ci", danger: true,
   confirm: `${name} and all its resources will be removed, including volumes.`,

@@ -17,6 +17,7 @@ const examples = {
   activate: [["w1"]],
   retryCertificate: [["shop.example.org"]],
   extendPreview: [["pr-42"], ["pr-42", "src-1"]],
+  resetPreview: [["pr-42"], ["pr-42", "src-1"]],
   removePreview: [["pr-42"], ["pr-42", "src-1"]],
 };
 const actions = Object.entries(builders).flatMap(([name, build]) => (examples[name] ?? [["shop"]]).map((args) => build(...args)));
