@@ -34,6 +34,10 @@ type Claim struct {
 	// Changed is the time of the latest swarm.TaskStatus.DataChange in the directory. A shared mount shows
 	// it on every node, and files that the replica left behind do not.
 	Changed int64 `cbor:"12,keyasint,omitempty"`
+
+	// Superseded is set on a Released claim once the replica has served on another node. Its data has gone on
+	// without these files, so a start on them would roll it back.
+	Superseded bool `cbor:"13,keyasint,omitempty"`
 }
 
 // Key identifies a claim. The keys of a stack's claims begin with its name and a slash.
@@ -186,7 +190,8 @@ func (l Claims) Observe(uses []Use, writes func(Claim) bool) (update Update) {
 		key := replicaPath{swarm.Task{Service: c.Service, Slot: c.Slot, Node: c.Node}.Replica(), c.Path}
 		recorded[key] = append(recorded[key], c)
 	}
-	for _, use := range latest(uses) {
+	uses = latest(uses)
+	for _, use := range uses {
 		next, changed := l.after(use, recorded[use.key()], writes)
 		if !changed {
 			continue
@@ -208,7 +213,8 @@ func (l Claims) Observe(uses []Use, writes func(Claim) bool) (update Update) {
 			}
 		}
 	}
-	return update
+	then := l.With(update).supersede(uses, writes)
+	return Update{Put: update.Put.With(then), Drop: append(update.Drop, then.Drop...)}
 }
 
 // latest returns the newest use of each directory by each replica. Those that have served come first.
@@ -249,7 +255,7 @@ func (l Claims) after(use Use, own Claims, writes func(Claim) bool) (next Claim,
 	old := own[at]
 	if old.Released {
 		next.Abandoned, next.Served, next.Local = old.Abandoned, old.Served || next.Served, old.Local || next.Local
-		return next, use.Running || next.Since.After(old.Abandoned)
+		return next, use.Running && !old.Superseded || next.Since.After(old.Abandoned)
 	}
 	renewed := old
 	renewed.Served, renewed.Empty, renewed.Local = old.Served || next.Served, old.Empty && next.Empty, old.Local || next.Local
@@ -265,9 +271,10 @@ func (l Claims) after(use Use, own Claims, writes func(Claim) bool) (next Claim,
 // maxUnused bounds the claims of a stack whose services get a new directory with each release.
 const maxUnused = 64
 
-// Obsolete returns those of a stack's unused claims that are not worth keeping.
+// Obsolete returns those of a stack's unused claims that are not worth keeping. Abandoned files are still on
+// their node, and only their claim keeps a renamed service from taking them for its data.
 func (l Claims) Obsolete() Claims {
-	kept := l.Where(Claim.HasData)
+	kept := l.Where(func(c Claim) bool { return !c.Empty })
 	slices.SortStableFunc(kept, func(a, b Claim) int { return b.Since.Compare(a.Since) })
-	return append(l.Where(func(c Claim) bool { return !c.HasData() }), kept[min(len(kept), maxUnused):]...)
+	return append(l.Where(func(c Claim) bool { return c.Empty }), kept[min(len(kept), maxUnused):]...)
 }

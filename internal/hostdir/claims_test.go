@@ -140,3 +140,44 @@ func TestAbandonedFilesStayOutdatedAfterATaskThatWaitedForThem(t *testing.T) {
 		t.Errorf("the files on n1 count as a shared mount: %+v", c.claims)
 	}
 }
+
+// abandonAndContinue gives up the files of shop/db on n1, and starts a service on n2.
+func abandonAndContinue(t *testing.T, service swarm.ServiceID, healthy bool) *cluster {
+	c := &cluster{T: t}
+	c.start("shop/db", "n1", "", true)
+	c.claims[0].Released, c.claims[0].Abandoned = true, time.Unix(15, 0)
+	c.start(service, "n2", "", healthy)
+	return c
+}
+
+func TestAbandonedFilesAreSupersededOnceTheReplicaServesElsewhere(t *testing.T) {
+	for _, service := range []swarm.ServiceID{"shop/db", "shop/renamed", "store/db"} {
+		if got := abandonAndContinue(t, service, false).claims.Superseded(database, 1); len(got) != 0 {
+			t.Errorf("%s has never served on n2, and cannot return to %+v", service, got)
+		}
+		c := abandonAndContinue(t, service, true)
+		if got := c.claims.Superseded(database, 1); len(got) != 1 || got[0].Node != "n1" {
+			t.Errorf("%s has served on n2: got %+v, want the claim on n1", service, got)
+		}
+		if got := c.claims.Obsolete(); len(got) != 0 {
+			t.Errorf("after a rename, %+v would be forgotten", got)
+		}
+	}
+}
+
+func TestFilesThatAreInUseAgainAreNotSuperseded(t *testing.T) {
+	for _, service := range []swarm.ServiceID{"shop/db", "shop/renamed"} {
+		c := abandonAndContinue(t, "shop/db", true)
+		if c.start(service, "n1", "", true); len(c.claims.Where(func(claim Claim) bool { return claim.Released })) != 0 {
+			t.Errorf("%s runs on n1, which still counts as abandoned: %+v", service, c.claims)
+		}
+	}
+}
+
+func TestTaskOnAReturningNodeDoesNotReviveSupersededFiles(t *testing.T) {
+	c := abandonAndContinue(t, "shop/renamed", true)
+	c.uses[0].Running = true
+	if c.observe(); len(c.claims.Superseded(database, 1)) != 1 {
+		t.Errorf("got %+v, want the claim on n1 to stay superseded", c.claims)
+	}
+}

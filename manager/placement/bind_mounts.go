@@ -2,6 +2,7 @@ package placement
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"sync"
 
@@ -23,17 +24,36 @@ func preferBindMountNode(w *scheduler.Wanted, view *store.View, stackView reconc
 	same := func(t *swarm.Task) bool { return t.Service == w.Service && t.Slot == w.Slot }
 	stored := storedDirectories(view, stackView, service)
 	home, abandoned := stored.home(service, w.Slot)
-	w.Home = cmp.Or(task.DataNode, home)
-	needsData := task.DataNode != "" && stored.dataNode(view, service, w.Slot) != "" // the task may have waited since before that ended
-	outdated := stored.claims.To(service.DataDirectories()...).Outdated(w.Home)
-	if needsData || abandoned && hasNodeWithout(view, service, outdated) {
-		for _, c := range outdated {
-			w.Constraints = append(slices.Clone(w.Constraints), "node.id!="+string(c.Node))
-		}
+	claims := stored.claims.To(service.DataDirectories()...)
+	if w.Home = home; task.DataNode != "" && !claims.AbandonedOn(task.DataNode) {
+		w.Home = task.DataNode
 	}
+	needsData := task.DataNode != "" && stored.dataNode(view, service, w.Slot) != "" // the task may have waited since before that ended
+	outdated, superseded := claims.Outdated(w.Home), claims.Superseded(&service, w.Slot)
+	if needsData || abandoned && hasNodeWithout(view, service, slices.Concat(outdated, superseded)) {
+		avoidNodesOf(w, outdated)
+	}
+	avoidSupersededFiles(w, view, service, superseded)
 	for i := range tasks {
 		if t := &tasks[i]; same(t) && t.Node == w.Home && holds(t) {
 			w.Earlier = append(w.Earlier, t.ID)
+		}
+	}
+}
+
+func avoidNodesOf(w *scheduler.Wanted, claims hostdir.Claims) {
+	for _, c := range claims {
+		w.Constraints = append(slices.Clone(w.Constraints), "node.id!="+string(c.Node))
+	}
+}
+
+// avoidSupersededFiles keeps a replica off the files that a user gave up, even if no other node can run it.
+func avoidSupersededFiles(w *scheduler.Wanted, view *store.View, service swarm.Service, superseded hostdir.Claims) {
+	avoidNodesOf(w, superseded)
+	for _, c := range superseded {
+		if node, _ := view.Node(c.Node); TakesTasks(node) && service.Fits(&node) && !hasNodeWithout(view, service, superseded) {
+			w.Blocked = cmp.Or(w.Blocked, fmt.Sprintf("only %s could run it, and the older files in %s there were abandoned; "+
+				"`gitswarm volume adopt` goes back to them", node.Description.Hostname, c.Path))
 		}
 	}
 }
