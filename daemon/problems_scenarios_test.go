@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -266,6 +267,11 @@ var problemScenarios = map[status.Code]problemScenario{
 		c.lose(3).Availability = swarm.NodeDrained
 		task := c.addTask("db", 1, "w2", swarm.TaskRejected, time.Hour)
 		task.DataNode, task.Status = "w3", swarm.TaskStatus{State: swarm.TaskRejected, Cause: swarm.CauseEnvironment}
+	}),
+	"host-directory-abandoned": always(func(c *problemCluster) {
+		c.content.Services[0].Task.Mounts = []swarm.Mount{{Kind: swarm.MountBind, Source: "/srv/db", Target: "/data"}}
+		c.HostDirectories = hostdir.Claims{{Node: "w2", Path: "/srv/db", Service: "shop/db", Slot: 1, Released: true, Superseded: true}}
+		c.addTask("db", 1, "", swarm.TaskNew, time.Hour).Status.Message = "no node"
 	}),
 	"host-directory-missing": always(func(c *problemCluster) { c.task(0).Status.MissingDirectory = "/data" }),
 	"service-pinned": always(func(c *problemCluster) {

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -12,6 +13,7 @@ import (
 type volumeCommands interface {
 	AbandonCopies(ctx context.Context, id swarm.VolumeID, slots swarm.SlotSet, by string) error
 	AbandonDirectory(ctx context.Context, path string, node swarm.NodeID, by string) (swarm.NodeID, error)
+	AdoptDirectory(ctx context.Context, dir hostdir.Directory, stack swarm.StackName, by string) (hostdir.Adoption, error)
 	AdoptVolume(ctx context.Context, id swarm.VolumeID, node swarm.NodeID, by string) (swarm.NodeID, error)
 	CreateVolume(ctx context.Context, name string, node swarm.NodeID, opts map[string]string, by string) (swarm.KeptVolume, error)
 	MustStop(ctx context.Context, node swarm.NodeID) []string

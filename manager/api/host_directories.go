@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/control/backend"
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/manager/api/access"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -28,9 +29,22 @@ func (s *Server) abandonDirectory(ctx context.Context, request volumeBody) (*bod
 		request.Volume, s.hostname(id))
 	for _, c := range records(s.View()).HostDirectories().Outdated(id) {
 		line := "\n" + s.hostname(c.Node) + " may have older files in that directory; a service starts on them if no other node can run it"
-		if c.Path == path.Clean(request.Volume) && !c.Empty && !strings.Contains(text, line) {
+		if c.Path == path.Clean(request.Volume) && !c.Empty && !c.Superseded && !strings.Contains(text, line) {
 			text += line
 		}
+	}
+	return answer(Done{Text: text})
+}
+
+// adoptDirectory is adoptVolume for the path of a host directory.
+func (s *Server) adoptDirectory(ctx context.Context, dir hostdir.Directory, stack swarm.StackName) (*body[Done], error) {
+	adoption, err := extend[backend.HostDirectories](s.Volumes, backend.Unsupported{}).AdoptDirectory(ctx, dir, stack, access.By(ctx))
+	if err != nil {
+		return nil, err
+	}
+	text := fmt.Sprintf("%s now uses the files in %s on %s", adoption.Services[0].Stack(), dir.Path, s.hostname(dir.Node))
+	for _, node := range adoption.Replaces {
+		text += fmt.Sprintf("\nabandoned its data in %s on %s; no file was deleted", dir.Path, s.hostname(node))
 	}
 	return answer(Done{Text: text})
 }

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/internal/removal"
 	"github.com/gitswarm/gitswarm/manager/api/access"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
@@ -146,8 +147,9 @@ func (s *Server) listVolumes(ctx context.Context, in *struct {
 }
 
 type adoptBody struct {
-	Volume string `json:"volume" minLength:"1" maxLength:"512" doc:"STACK/VOLUME"`
+	Volume string `json:"volume" minLength:"1" maxLength:"512" doc:"STACK/VOLUME, or the absolute path of a host directory"`
 	Node   string `json:"node" minLength:"1" maxLength:"255" doc:"ID or hostname of the node that has the files"`
+	Stack  string `json:"stack,omitempty" maxLength:"255" doc:"stack that gets a host directory, if several use its path"`
 }
 
 func (s *Server) adoptVolume(ctx context.Context, in *struct{ Body adoptBody }) (*body[Done], error) {
@@ -160,6 +162,9 @@ func (s *Server) adoptVolume(ctx context.Context, in *struct{ Body adoptBody }) 
 	}
 	if err != nil {
 		return nil, err
+	}
+	if in.Body.Volume[0] == '/' {
+		return s.adoptDirectory(ctx, hostdir.Directory{Node: node.ID, Path: in.Body.Volume}, swarm.StackName(in.Body.Stack))
 	}
 	previous, err := s.volumes().AdoptVolume(ctx, s.volumeID(in.Body.Volume), node.ID, access.By(ctx))
 	if err != nil {

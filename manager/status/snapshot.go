@@ -11,6 +11,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/copies"
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/internal/removal"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -57,6 +58,8 @@ type Snapshot struct {
 
 	// MemoryPeaks returns last week's peak of each service of a stack, in bytes. It is optional, and may ask the nodes.
 	MemoryPeaks func(swarm.StackRecord, *swarm.Stack) map[string]int64
+
+	HostDirectories hostdir.Claims
 
 	Controllers []FailingController // by name; only the leader knows them
 	Receivers   []FailingReceiver   // likewise

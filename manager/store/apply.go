@@ -99,6 +99,8 @@ func (ch *change) command(c Command) error {
 		return ch.putGrants(*c.PutGrants)
 	case c.AbandonDirectory != nil:
 		return ch.abandonDirectory(*c.AbandonDirectory)
+	case c.AdoptDirectory != nil:
+		return ch.adoptDirectory(*c.AdoptDirectory)
 	case c.Abandon != nil:
 		return ch.abandon(c.Abandon, c.DropVolumes)
 	case c.DropVolumes != nil:

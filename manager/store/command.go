@@ -98,6 +98,7 @@ type Command struct {
 	Abandon []copies.Abandonment `cbor:"167,keyasint,omitempty"` // operator; alone, or with DropVolumes
 
 	AbandonDirectory *hostdir.Directory `cbor:"366,keyasint,omitempty"` // operator
+	AdoptDirectory   *hostdir.Adoption  `cbor:"367,keyasint,omitempty"` // operator
 
 	KeepVolumes []swarm.VolumeID `cbor:"161,keyasint,omitempty"` // the leader: orphans that are needed again, and no longer expire
 

@@ -61,6 +61,35 @@ func (ch *change) abandonDirectory(dir hostdir.Directory) error {
 	return nil
 }
 
+// adoptDirectory makes a directory the newest claim of each service, and abandons the ones that it replaces.
+func (ch *change) adoptDirectory(adoption hostdir.Adoption) error {
+	dir := adoption.Directory
+	claims := ch.view().HostDirectories().Where(func(c hostdir.Claim) bool { return c.Directory() == dir })
+	if len(claims) == 0 {
+		return fmt.Errorf("adopt host directory %s: %w", dir.Path, ErrNotFound)
+	}
+	for _, node := range adoption.Replaces {
+		_ = ch.abandonDirectory(hostdir.Directory{Node: node, Path: dir.Path}) // a removed node has no claims
+	}
+	adopted := hostdir.Claim{Node: dir.Node, Path: dir.Path, Slot: 1, Since: ch.now, Served: true}
+	for _, claim := range claims {
+		if claim.Abandoned.After(adopted.Abandoned) {
+			adopted.Abandoned = claim.Abandoned
+		}
+		claim.Superseded = false
+		put(ch.txn, tableHostDirectories, claim)
+	}
+	node, _ := get[swarm.Node](ch.txn, tableNodes, string(dir.Node))
+	for _, adopted.Service = range adoption.Services {
+		put(ch.txn, tableHostDirectories, adopted)
+		ch.marks.stack(adopted.Service.Stack())
+		text := fmt.Sprintf("host directory %s on %s was adopted%s for %s", dir.Path, nameOf(node), ch.byWhom(), adopted.Service.Name())
+		ch.event(swarm.Event{Kind: "volume", Stack: adopted.Service.Stack(), Node: dir.Node, Text: text})
+	}
+	ch.marks.node(dir.Node)
+	return nil
+}
+
 // excuseRefusals ends the backoff of the replicas that other nodes have refused, because their data is on a node.
 func (ch *change) excuseRefusals(home swarm.NodeID) {
 	for _, t := range values(ch.tasks.all) {

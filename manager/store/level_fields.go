@@ -408,6 +408,7 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.Task]("DataChange"):             swarm.ChangeLevel,
 		fieldOf[Decide]("HostDirectories"):            swarm.ChangeLevel,
 		fieldOf[Command]("AbandonDirectory"):          swarm.ChangeLevel,
+		fieldOf[Command]("AdoptDirectory"):            swarm.ChangeLevel,
 		fieldOf[row]("HostDirectory"):                 swarm.ChangeLevel,
 
 		fieldOf[swarm.Task]("LineageMove"):   swarm.ChangeLevel,

@@ -58,7 +58,10 @@ func adoptCommand(a *cli.App) *cobra.Command {
 			"outdated copy, gitswarm does not start the service that mounts it. Run this command to let the service\n"+
 			"start with those files anyway. The service will not see any newer data that was written to another copy.\n\n"+
 			"If gitswarm expects the volume on a different node, but that node is lost or the data is missing there,\n"+
-			"gitswarm abandons that copy and uses the node that you specify instead.")
+			"gitswarm abandons that copy and uses the node that you specify instead.\n\n"+
+			"With the absolute path of a host directory instead of a volume, the command takes its services back to the\n"+
+			"files that they once had on that node, and abandons their current ones. It deletes nothing.")
+	cmd.Flags().String("stack", "", "stack that gets a host directory, if several use its path")
 	cmd.Use += " --node NODE"
 	cmd.Flags().Lookup("node").Usage = "node that holds the files"
 	_ = cmd.MarkFlagRequired("node") // cannot fail: the flag exists
@@ -186,6 +189,9 @@ func actionCommand(a *cli.App, name, verb, summary, long string) *cobra.Command 
 			body := map[string]any{"volume": args[0]}
 			if purge, _ := cmd.Flags().GetBool("purge"); purge { // only some commands have the flag
 				body["purge"] = true
+			}
+			if stack, _ := cmd.Flags().GetString("stack"); stack != "" {
+				body["stack"] = stack
 			}
 			if node != "" {
 				body["node"] = node

@@ -3,6 +3,7 @@ package volumeops
 import (
 	"context"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -92,4 +93,79 @@ func (c *Controller) directoryUser(view *store.View, claims hostdir.Claims) (use
 		}
 	}
 	return user, found
+}
+
+// AdoptDirectory makes the files that a service once had in a host directory its data again, and abandons its current
+// ones. It deletes nothing. stack may be empty if only one has its data at that path.
+func (c *Controller) AdoptDirectory(ctx context.Context, dir hostdir.Directory, stack swarm.StackName, by string) (hostdir.Adoption, error) {
+	dir.Path = path.Clean(dir.Path)
+	adoption, err := c.planAdoption(ctx, c.store.View(), dir, stack)
+	if err != nil {
+		return adoption, fmt.Errorf("adopt host directory %s: %w", dir.Path, err)
+	}
+	return adoption, c.state.Propose(ctx, store.Command{By: by, AdoptDirectory: &adoption})
+}
+
+func (c *Controller) planAdoption(ctx context.Context, view *store.View, dir hostdir.Directory, stack swarm.StackName) (hostdir.Adoption, error) {
+	adoption := hostdir.Adoption{Directory: dir}
+	claims := view.HostDirectories().Where(func(claim hostdir.Claim) bool { return claim.Path == dir.Path })
+	if !slices.ContainsFunc(claims, func(claim hostdir.Claim) bool { return claim.Node == dir.Node }) {
+		return adoption, fmt.Errorf("%w: no service has had data there on %s", store.ErrNotFound, state.Hostname(view, dir.Node))
+	}
+	if state.IsLost(view, dir.Node) {
+		return adoption, fmt.Errorf("node %s is down; bring it back first", state.Hostname(view, dir.Node))
+	}
+	writers, err := c.writersOf(ctx, view, dir.Path)
+	if err != nil {
+		return adoption, err
+	}
+	for _, id := range slices.Sorted(maps.Keys(writers)) {
+		if stack != "" && id.Stack() != stack {
+			continue
+		}
+		if len(adoption.Services) > 0 && adoption.Services[0].Stack() != id.Stack() {
+			return adoption, fmt.Errorf("both %s and %s have their data at that path; choose one with --stack", adoption.Services[0].Stack(), id.Stack())
+		}
+		adoption.Services = append(adoption.Services, id)
+		isForeign := func(claim hostdir.Claim) bool {
+			return claim.Service.Stack() != id.Stack() && writers[claim.Service] != nil
+		}
+		if home, _ := claims.Home(id, 1, writers[id], isForeign); home.Node != "" && home.Node != dir.Node && !home.Released {
+			adoption.Replaces = append(adoption.Replaces, home.Node)
+		}
+	}
+	if len(adoption.Services) == 0 {
+		return adoption, fmt.Errorf("%w: no deployed service with one replica has its data at that path", store.ErrNotFound)
+	}
+	stack = adoption.Services[0].Stack()
+	for _, task := range view.Tasks(stack) {
+		runsElsewhere := hostdir.Runs(&task) && task.Node != dir.Node && !state.IsLost(view, task.Node)
+		if runsElsewhere && slices.Contains(adoption.Services, task.Service) {
+			return adoption, fmt.Errorf("%s runs on other files on node %s; run `gitswarm stop %s` first", task.ID, state.Hostname(view, task.Node), stack)
+		}
+	}
+	adoption.Replaces = slices.Compact(slices.Sorted(slices.Values(adoption.Replaces)))
+	return adoption, nil
+}
+
+// writersOf returns the services that have a data directory at a path, in their stack's healthy or accepted revision.
+func (c *Controller) writersOf(ctx context.Context, view *store.View, dir string) (map[swarm.ServiceID]*swarm.Service, error) {
+	writers := make(map[swarm.ServiceID]*swarm.Service)
+	for record := range view.EachStack() {
+		for _, digest := range []swarm.Digest{record.Healthy.Content, record.Accepted.Content} {
+			if digest == "" || record.Removing {
+				continue
+			}
+			content, err := c.state.Content(ctx, digest)
+			if err != nil {
+				return nil, fmt.Errorf("read stack %s: %w", record.Name, err)
+			}
+			for _, service := range content.Services {
+				if slices.ContainsFunc(service.DataDirectories(), func(m swarm.Mount) bool { return hostdir.Path(m) == dir }) {
+					writers[swarm.NewServiceID(record.Name, service.Name)] = &service
+				}
+			}
+		}
+	}
+	return writers, nil
 }
