@@ -97,6 +97,7 @@ func (w *world) noteRequestsOf(c *command) {
 
 // noteConfirmation records what the user agreed to by approving a plan or by passing --yes.
 func (w *world) noteConfirmation(c *command) {
+	w.data.noteAbandoned(c)
 	if (c.has("--yes") || c.has("--force")) && c.exit == 0 {
 		w.confirm(c.text())
 	}

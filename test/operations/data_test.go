@@ -24,6 +24,8 @@ type data struct {
 
 	consents map[string]container // by container.place: the user has agreed that it is left, and that is yet to happen
 
+	abandoned map[hostDirectory]bool // the user gave the files up, and no database has written them since
+
 	// By container.files.
 	histories map[string]*history
 	copies    map[string]copyList    // as of the last survey
@@ -34,6 +36,8 @@ type data struct {
 	removed     map[string]bool // "VOLUME ID" of the backups that the user deleted; a node that is down still has them
 }
 
+type hostDirectory struct{ path, node string }
+
 // ledger is what one database must see.
 type ledger struct {
 	rows            []string
@@ -43,7 +47,7 @@ type ledger struct {
 
 func newData() data {
 	return data{
-		ledgers: map[string]*ledger{}, contents: map[string][]string{}, shown: map[string]string{},
+		ledgers: map[string]*ledger{}, contents: map[string][]string{}, shown: map[string]string{}, abandoned: map[hostDirectory]bool{},
 		authors: map[string]container{}, consents: map[string]container{}, removed: map[string]bool{},
 		histories: map[string]*history{}, expected: map[string]expectation{}, permitted: map[string]expectation{},
 	}
@@ -97,6 +101,15 @@ func (w *world) awaitsChange(c container) bool {
 	return w.stack(c.stack()).Sync != "synced" || slices.ContainsFunc(w.status.Problems, func(p api.Problem) bool {
 		return p.Subject == c.node && strings.Contains(p.Text, "is drained but still runs")
 	})
+}
+
+var abandonedDirectory = regexp.MustCompile(`abandoned (?:host directory|its data in) (/\S+) on (\w+)`)
+
+// noteAbandoned records the host directories that a command gave up.
+func (d *data) noteAbandoned(c *command) {
+	for _, match := range abandonedDirectory.FindAllStringSubmatch(c.stdout, -1) {
+		d.abandoned[hostDirectory{match[1], match[2]}] = true
+	}
 }
 
 // destroy allows a volume to lose its contents.
@@ -295,6 +308,7 @@ func (w *world) writeRow(c container) {
 	if os.WriteFile(filepath.Join(c.dir, row), nil, 0o644) != nil {
 		return // the container has just ended, so the row was not acknowledged
 	}
+	delete(w.data.abandoned, hostDirectory{c.volume, c.node})
 	l := w.data.ledgers[c.identity()]
 	if l == nil {
 		_, agreed := w.data.consents[c.place()]

@@ -184,6 +184,13 @@ func (w *world) failoverYields(c *command, files string) (copyList, string) {
 }
 
 func (w *world) adoptYields(c *command, files string) (copyList, string) {
+	if node := c.flag("--node"); strings.HasPrefix(files, "/") {
+		for _, rows := range slices.Backward(w.data.histories[files].states) {
+			if slices.ContainsFunc(rows, func(row string) bool { return w.data.authors[row].node == node }) {
+				return copyList{{kind: inPlace, place: node, rows: rows}}, "the command named the host directory on that node"
+			}
+		}
+	}
 	return w.data.copies[files].ofKind(inPlace).on(c.flag("--node")), "the command named that node"
 }
 
@@ -345,6 +352,12 @@ func (w *world) checkAdvice() {
 	}
 }
 
+// mayBeUnused reports whether files are in a host directory, which is seen only through a container, while a stack is
+// stopped. They are then checked when the database starts.
+func (w *world) mayBeUnused(files string) bool {
+	return strings.HasPrefix(files, "/") && slices.ContainsFunc(w.status.Stacks, func(st api.Stack) bool { return st.Stopped != nil })
+}
+
 // checkCopies verifies that each database has the rows that a command promised, and that none has
 // started empty without the user's consent. It must run before the survey.
 func (w *world) checkCopies(c *command) {
@@ -358,7 +371,7 @@ func (w *world) checkCopies(c *command) {
 		case pending && exists:
 			w.checkExpected(files, seen, want)
 		case pending && c.is("volume restore", "volume undo", "volume failover", "volume adopt") && c.exit == 0 && slotOf(files) == 0 &&
-			w.data.onDisk(c.target()) == files:
+			w.data.onDisk(c.target()) == files && !w.mayBeUnused(files):
 			w.fail(want.check, "the command exited with 0, but %s is on no node that is up", files)
 		case seen.running && len(seen.rows) == 0 && len(h.rows()) > 0 && !strings.HasPrefix(files, "/"):
 			known := w.knownCopies(files)

@@ -86,7 +86,9 @@ func emptiesNodes(w *world, c *command) (problem string) {
 		replaced := func() bool {
 			return w.countAcrossRename(w.running, service) >= min(w.countAcrossRename(w.before.running, service), w.wanted(service))
 		}
-		nowhere := skipIf(len(active) == 0, "no node is active")
+		usable := func(node string) bool { return !w.data.abandoned[hostDirectory{k.volume, node}] }
+		nowhere := cmp.Or(skipIf(len(active) == 0, "no node is active"),
+			skipIf(!slices.ContainsFunc(active, usable), "every active node has abandoned files of the database"))
 		if left() {
 			w.applies("drain")
 		} else if w.applies("drain", nowhere, w.skipInOutage(), skipIf(w.lacksMember(k.group()) || w.sharesWithWaitingMember(k),
