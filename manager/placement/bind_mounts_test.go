@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -208,6 +209,41 @@ func TestWaitingTaskAvoidsOutdatedFilesOnlyWhileItsDataIsWanted(t *testing.T) {
 		}
 		if d.propose(giveUp); len(constraints()) > 0 {
 			t.Errorf("after the %s, the task still waits because of %q", name, constraints())
+		}
+	}
+}
+
+func TestSupersededFilesAreNoLastResortUntilTheyAreAdopted(t *testing.T) {
+	mounts := []swarm.Mount{{Kind: swarm.MountBind, Source: "/srv/db", Target: "/data"}}
+	service := swarm.Service{Name: "db", Spec: "v1", Mode: swarm.Replicated, Replicas: 1, Task: swarm.TaskSpec{Mounts: mounts}}
+	stackView := reconciler.View{Record: swarm.StackRecord{Name: "shop"}, Accepted: &swarm.Stack{Services: []swarm.Service{service}}}
+	lost := swarm.Node{ID: "n2", State: swarm.NodeDown, Availability: swarm.NodeActive}
+	drained := lost
+	drained.Availability = swarm.NodeDrained
+	for name, giveUp := range map[string]store.Command{
+		"abandon": {AbandonDirectory: &hostdir.Directory{Node: "n2", Path: "/srv/db"}},
+		"drain":   {By: "ana", PutNode: &drained},
+	} {
+		d := newDepot(t)
+		d.propose(store.Command{PutNode: &swarm.Node{ID: "n1", State: swarm.NodeReady, Availability: swarm.NodeActive}})
+		d.propose(store.Command{PutNode: &lost})
+		d.accept("shop")
+		record, _ := d.store.View().Stack("shop")
+		decision := swarm.Decision{Stack: "shop", Version: record.Version}
+		d.propose(store.Command{Decide: &store.Decide{Decision: decision, HostDirectories: hostdir.Update{Put: hostdir.Claims{
+			{Node: "n1", Path: "/srv/db", Service: "former/db", Slot: 1, Served: true, Released: true, Superseded: true},
+			{Node: "n2", Path: "/srv/db", Service: "shop/db", Slot: 1, Served: true},
+		}}}})
+		task := swarm.Task{ID: "new", Service: "shop/db", Slot: 1, Spec: "v1", DataNode: "n2"}
+		d.propose(giveUp)
+		if w := wantedOf(d.store.View(), stackView, task); !slices.Contains(w.Constraints, "node.id!=n1") || w.Blocked == "" {
+			t.Errorf("after the %s, got the constraints %q and the reason %q, want the task to wait", name, w.Constraints, w.Blocked)
+		}
+		d.propose(store.Command{AdoptDirectory: &hostdir.Adoption{
+			Directory: hostdir.Directory{Node: "n1", Path: "/srv/db"}, Services: []swarm.ServiceID{"shop/db"}, Replaces: []swarm.NodeID{"n2"},
+		}})
+		if w := wantedOf(d.store.View(), stackView, task); w.Home != "n1" || !slices.Equal(w.Constraints, []string{"node.id!=n2"}) || w.Blocked != "" {
+			t.Errorf("after the %s and the adoption, got %+v, want the task on n1", name, w)
 		}
 	}
 }
