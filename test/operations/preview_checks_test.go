@@ -142,7 +142,7 @@ func (w *world) judgePreviews(view previewView) (all verdicts) {
 	for _, number := range sortedKeys(w.previews.pulls) {
 		p := w.previews.pulls[number]
 		w.judgeComment(&all, p, view.named(p.name()))
-		w.judgeStatus(&all, p, view.named(p.name()), stuck)
+		w.judgeStatus(&all, p, view.named(p.name()), view.running, stuck)
 	}
 	if len(w.previews.expected) > 0 {
 		all.add("preview leftovers", w.leftovers(view))

@@ -105,7 +105,7 @@ func disagreement(text string, got listedPreview, head string) string {
 }
 
 // judgeStatus compares the status of a pull request's commits with `preview ls`.
-func (w *world) judgeStatus(all *verdicts, p *pullRequest, got listedPreview, stuck exemption) {
+func (w *world) judgeStatus(all *verdicts, p *pullRequest, got listedPreview, running []container, stuck exemption) {
 	unsure := cmp.Or(skipIf(p.unsure, noSource), w.skipUnlessFollowing())
 	for _, commit := range p.heads {
 		status := w.forge.previewStatus(commit)
@@ -116,8 +116,9 @@ func (w *world) judgeStatus(all *verdicts, p *pullRequest, got listedPreview, st
 		return
 	}
 	status := w.forge.previewStatus(p.head)
-	// While other images for the same commit start, the status may stay as it is.
-	up := got.isUp() || got.State == "starting" && status.saysDeployed() && w.expectedPreview(p.name()).manual
+	// The status may stay while other images for the same commit start, and while a restart leaves its containers running.
+	up := got.isUp() || got.State == "starting" && status.saysDeployed() &&
+		(w.expectedPreview(p.name()).manual || w.missingFrom(p.name(), w.servedBy(got), running) == "")
 	serves := up && swarm.Revision(got.Serving).Commit() == p.head
 	agrees := status.State != "" && status.saysDeployed() == serves && (!serves || len(got.URLs) == 0 || status.TargetURL != "")
 	if broken := p.refused || got.State == "failed" && got.commit() == p.head; broken && !serves {
