@@ -473,6 +473,12 @@ func (w *world) skipUnforeseeable(p plan, st api.Stack) exemption {
 		return "what the plan waited for has happened since"
 	case said == "load" && len(w.variables[st.Name]) > 0:
 		return "the plan of a branch may not use stored variables"
+	case said == "approval" && slices.ContainsFunc(w.status.Stacks, func(other api.Stack) bool {
+		_, receiver := p.stack(other.Name)
+		refusedInPlan := problemKind(receiver) == "load" && problemKind(other) != "load" && len(w.variables[other.Name]) > 0
+		return refusedInPlan && w.givesServiceTo(st, other)
+	}):
+		return "the plan may not use the stored variables of a moved service's new stack"
 	}
 	return ""
 }
@@ -504,6 +510,18 @@ func (w *world) checkPlannedApproval(p plan, st api.Stack) {
 	if w.applies("plan of approvals", exemptions...) {
 		w.fail("plan of approvals", "for %s, the plan named %q (%s), and the push asks about %q (%s)", st.Name, announced, problemKind(predicted), asked, problemKind(st))
 	}
+}
+
+// givesServiceTo reports whether git has moved a running service from one stack to another. If the plan refuses
+// the receiver, it shows the move as a removal, as a refused push would.
+func (w *world) givesServiceTo(giver, receiver api.Stack) bool {
+	for name, s := range w.git.services() {
+		moved := func(k container) bool { return k.stack() == giver.Name && k.env["IDENTITY"] == s["id"] }
+		if stackOf(name) == receiver.Name && giver.Name != receiver.Name && slices.ContainsFunc(w.before.running, moved) {
+			return true
+		}
+	}
+	return false
 }
 
 func sharePlan(a, b api.Stack) bool { return planOf(a) != "" && planOf(a) == planOf(b) }
