@@ -46,6 +46,10 @@ func (r *renderer) resolveBuilds(ctx context.Context, c *candidate) {
 		if !isBuilt(*service) {
 			continue
 		}
+		if c.hasPinnedImage(*service) {
+			applyFacts(service)
+			continue
+		}
 		build, err := resolver.Resolve(ctx, *service)
 		if err != nil {
 			c.refuseBuild(service.Name, err)

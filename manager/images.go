@@ -88,6 +88,9 @@ func completeFacts(service *swarm.Service, facts swarm.ImageFacts) {
 }
 
 func (c *candidate) pinned(service swarm.Service) (swarm.ImageFacts, bool) {
+	if c.hasPinnedImage(service) {
+		return service.Image, true
+	}
 	if slices.Contains(c.fresh, service.Task.Image) {
 		return swarm.ImageFacts{}, false
 	}

@@ -64,6 +64,7 @@ func (r *renderer) Render(ctx context.Context, req pullrequests.Rendering) (stor
 		preview := req.Make(c.loaded)
 		c.loaded.Findings = append(c.loaded.Findings, preview.Warned...)
 		keepVolumeRenames(view, c, preview.Stack.Volumes)
+		pinImages(&preview.Stack, req.Pinned)
 		c.loaded.Stack = withoutNames(preview.Stack) // shared names must keep resolving to the original stack's resources
 		if rejected := append(preview.Refused, previews.Ungranted(verdict.Violations)...); len(rejected) > 0 {
 			c.refuse(swarm.ProblemPolicy, rejected[0].Text, rejected...)
@@ -82,6 +83,26 @@ func (r *renderer) Render(ctx context.Context, req pullrequests.Rendering) (stor
 	}
 	accept, _ := c.acceptance(r.now())
 	return accept, nil
+}
+
+// pinImages gives services the images of their namesakes, so that nothing is built or resolved for them.
+func pinImages(stack *swarm.Stack, pinned []swarm.Service) {
+	for i := range stack.Services {
+		service := &stack.Services[i]
+		from, _ := (&swarm.Stack{Services: pinned}).Service(service.Name)
+		if from.Image.Manifest == "" || service.InheritsImage() || from.InheritsImage() {
+			continue
+		}
+		service.Task.Image, service.Image, service.BuildID, service.Build = from.Task.Image, from.Image, from.BuildID, nil
+		if isBuilt(from) {
+			service.Task.Image, service.Build = swarm.BuiltImageName(stack.Name, service.Name), &swarm.BuildSpec{}
+		}
+	}
+}
+
+// hasPinnedImage reports whether pinImages has chosen a service's image.
+func (c *candidate) hasPinnedImage(service swarm.Service) bool {
+	return c.preview && service.Image.Manifest != ""
 }
 
 // inPreviewWith reports whether a candidate and another stack belong to the same preview.

@@ -33,9 +33,16 @@ func HostsOf(endpoints []swarm.Endpoint) []string {
 	return slices.Compact(hosts)
 }
 
-// ClusterHosts returns the sorted host names of all routes and of the cluster's API.
+// ClusterHosts returns the sorted host names of all routes and of the cluster's API. It leaves out those of
+// rehearsals, which get no visitors.
 func ClusterHosts(view *store.View) []string {
-	hosts := HostsOf(view.Endpoints())
+	endpoints := view.Endpoints()
+	for _, stack := range view.Previews() {
+		if stack.Preview.Rehearses != "" {
+			endpoints = slices.DeleteFunc(endpoints, func(e swarm.Endpoint) bool { return e.Service.Stack() == stack.Name })
+		}
+	}
+	hosts := HostsOf(endpoints)
 	cluster, _ := view.Cluster()
 	domain := cluster.Settings.API.Domain
 	if at, found := slices.BinarySearch(hosts, domain); domain != "" && !found {

@@ -100,9 +100,11 @@ func (r *round) hasUnexpectedPreview() (found bool) {
 	return found
 }
 
-// ownPreviews returns the source's previews.
+// ownPreviews returns the source's previews, without the temporary ones of rehearsals.
 func (r *round) ownPreviews() []previewenv.Preview {
-	return slices.DeleteFunc(r.Store.View().PreviewEnvironments(), func(p previewenv.Preview) bool { return p.Source != r.source.ID })
+	return slices.DeleteFunc(r.Store.View().PreviewEnvironments(), func(p previewenv.Preview) bool {
+		return p.Source != r.source.ID || p.Rehearses != ""
+	})
 }
 
 // runningPreviews returns the state of the source's previews, and how many of them are not idle.
@@ -115,6 +117,7 @@ func (r *round) runningPreviews(ctx context.Context) (all []reviews.Running, act
 		all = append(all, reviews.Running{
 			Name: preview.Name, Commit: preview.Request.Revision.Commit(), State: preview.State(), Until: preview.Until,
 			URLs: preview.URLs(content), Login: preview.Login != "",
+			Data: preview.Data, Untrusted: preview.Request.Untrusted, Rehearsal: preview.CurrentRehearsal(),
 		})
 		if !slices.ContainsFunc(preview.Stacks, swarm.StackRecord.IsIdle) {
 			active++

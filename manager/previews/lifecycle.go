@@ -72,14 +72,14 @@ func All(stacks []swarm.StackRecord) []Group {
 
 // CheckQuota returns an error if the source has reached its limit of previews. The named preview is
 // not counted, so an existing preview can always be updated. Idle previews use no memory or CPU, and are
-// not counted either.
+// not counted either, nor are rehearsals.
 func CheckQuota(all []Group, source swarm.SourceID, name string, limit int) error {
 	var others []string
 	for _, p := range all {
 		if p.Source == source && p.Name == name {
 			return nil
 		}
-		if p.Source == source && !slices.ContainsFunc(p.Stacks, swarm.StackRecord.IsIdle) {
+		if p.Source == source && p.Rehearses == "" && !slices.ContainsFunc(p.Stacks, swarm.StackRecord.IsIdle) {
 			others = append(others, p.Name)
 		}
 	}

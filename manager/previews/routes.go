@@ -114,6 +114,20 @@ func HostName(template, preview, stack, service, host string) string {
 	return strings.ToLower(name)
 }
 
+// FitsHosts reports whether a preview's name gives a stack valid host names.
+func FitsHosts(template, preview string, name swarm.StackName, stack *swarm.Stack) bool {
+	for _, service := range stack.Services {
+		for _, route := range service.Routes {
+			for _, host := range route.Rule.Hosts() {
+				if !isValidHostName(HostName(template, preview, string(name), service.Name, host)) {
+					return false
+				}
+			}
+		}
+	}
+	return true
+}
+
 func isValidHostName(name string) bool {
 	labels := strings.Split(strings.TrimPrefix(name, "*."), ".")
 	return len(name) <= 253 && !slices.ContainsFunc(labels, func(label string) bool {

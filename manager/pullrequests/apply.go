@@ -164,14 +164,8 @@ func resolveSource(view *store.View, id swarm.SourceID) (swarm.Source, error) {
 // fetch fetches the requested ref and verifies its signature. The preview's git objects are cached,
 // so later fetches are incremental.
 func (a *applier) fetch(ctx context.Context) (*gitsync.Commit, error) {
-	if a.source.Credential != "" {
-		data, err := a.Blobs.Get(ctx, a.source.Credential)
-		if err == nil {
-			err = codec.Decode(data, &a.credential)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("read the source's credential: %w", err)
-		}
+	if err := a.readCredential(ctx); err != nil {
+		return nil, err
 	}
 	commit, err := a.Git.Fetch(ctx, a.sourceAt(a.order.Ref), a.credential)
 	if err != nil {
@@ -182,6 +176,20 @@ func (a *applier) fetch(ctx context.Context) (*gitsync.Commit, error) {
 		return nil, fmt.Errorf("read %s: %w", a.order.Ref, err)
 	}
 	return commit, nil
+}
+
+func (a *applier) readCredential(ctx context.Context) error {
+	if a.source.Credential == "" {
+		return nil
+	}
+	data, err := a.Blobs.Get(ctx, a.source.Credential)
+	if err == nil {
+		err = codec.Decode(data, &a.credential)
+	}
+	if err != nil {
+		return fmt.Errorf("read the source's credential: %w", err)
+	}
+	return nil
 }
 
 // sourceAt returns a copy of the source that tracks the given branch instead. The copy has its own

@@ -17,12 +17,14 @@ import (
 // cleanupInterval bounds how long a preview can outlive its TTL.
 const cleanupInterval = 5 * time.Second
 
-// Lead runs until ctx is canceled. It removes expired previews and their certificates, and stops
-// idle previews. It does not remove the previews of closed pull requests; feedback.Reviewer does
-// that by calling EndPreview.
+// Lead runs until ctx is canceled. It removes expired previews and their certificates, stops idle
+// previews, and runs rehearsals. It does not remove the previews of closed pull requests;
+// feedback.Reviewer does that by calling EndPreview.
 func (r *Runner) Lead(ctx context.Context) error {
 	hosts, watch := map[string]bool{}, new(previews.Watch)
-	return controller.Run(ctx, r.Log, controller.PollLater("previews", cleanupInterval, func(ctx context.Context) error {
+	rehearsals := &rehearsalQueue{Runner: r, jobs: map[previewKey]*rehearsalJob{}, wake: controller.NewSignal()}
+	defer rehearsals.running.Wait()
+	return controller.Run(ctx, r.Log, rehearsals.controller(), controller.PollLater("previews", cleanupInterval, func(ctx context.Context) error {
 		view := r.Store.View()
 		if expired := previews.Expired(view.Previews(), time.Now()); len(expired) > 0 {
 			names, err := r.removeStacks(ctx, expired, "")

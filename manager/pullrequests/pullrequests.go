@@ -10,6 +10,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"slices"
 	"strings"
@@ -49,6 +50,10 @@ type Config struct {
 
 	// InBranch is optional; see gitsync.Syncer. Without it, only a trusted order gets another environment's data.
 	InBranch func(context.Context, swarm.Source, swarm.Credential, swarm.Revision) (bool, error)
+
+	// Rehearsals need these; see gitsync.Syncer and dispatcher.Dispatcher.
+	FetchRevision func(context.Context, swarm.Source, swarm.Credential, swarm.Revision) (*gitsync.Commit, error)
+	Command       func(context.Context, swarm.ExecRequest, io.Reader, io.Writer) error
 }
 
 // Requests reports HTTP activity on the routes of previews.
@@ -94,7 +99,8 @@ type Rendering struct {
 	Found  gitsync.Found                   // with the stack's preview name
 	Tree   func(compose.Tree) compose.Tree // wraps the tree of From for reading Compose files
 	Make   func(compose.Loaded) previews.Result
-	Fresh  []string // images whose tags must be resolved again
+	Fresh  []string        // images whose tags must be resolved again
+	Pinned []swarm.Service // provide the images of their namesakes, which are then neither built nor resolved
 
 	Preview string // name of the preview, which scopes its builds
 
@@ -166,11 +172,17 @@ func (r *Runner) apply(ctx context.Context, order control.PreviewOrder, by strin
 		return login, err
 	}
 	defer unlock()
+	if current, _ := r.Store.View().PreviewEnvironment(source.ID, order.Name); current.Rehearses != "" {
+		return login, failure.Conflict("the rehearsal of "+current.Rehearses+" is using this name", "choose another preview name")
+	}
 	for range maxAttempts {
 		a := &applier{Runner: r, order: order, by: by, source: source, view: r.Store.View(), now: time.Now().UTC(), shared: map[string]string{}}
 		if login, err = a.apply(ctx); err == nil || !errors.Is(err, store.ErrStale) && !a.overtakenByRename() {
 			break
 		}
+	}
+	if err == nil && by != "" {
+		err = r.repeatRehearsal(ctx, source.ID, order.Name)
 	}
 	return login, err
 }

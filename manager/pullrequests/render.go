@@ -16,6 +16,11 @@ import (
 
 // rendering returns the request to load a member with its override files and the given variables.
 func (a *applier) rendering(m *member, addresses map[string]string) (Rendering, *overlay, error) {
+	if m.commit != nil && m.commit != a.commit {
+		other := *a
+		other.commit = m.commit
+		return other.rendering(m, addresses)
+	}
 	found := m.found
 	found.Name, found.Variables = previewenv.StackName(a.order.Name, m.Stack), map[string]string{}
 	for _, variables := range []map[string]string{m.found.Variables, addresses, m.variables} {
@@ -92,7 +97,9 @@ func (a *applier) renderMember(ctx context.Context, m *member, topology previews
 	if err != nil {
 		return store.AcceptStack{}, err
 	}
-	rendering.Fresh = a.freshImages(m)
+	if rendering.Pinned = m.pinned; m.pinned == nil {
+		rendering.Fresh = a.freshImages(m)
+	}
 	rendering.Stacks = map[swarm.StackName]*swarm.Stack{}
 	for i, stack := range topology.Stacks {
 		rendering.Stacks[stack.Name] = &topology.Stacks[i]

@@ -27,6 +27,10 @@ type member struct {
 	loaded    *compose.Loaded   // before its conversion; nil if it does not load
 	addresses map[string]string // has the address variables that its files use
 	neededBy  swarm.StackName   // set if it is only a dependency of that stack
+
+	// These are only set in a rehearsal.
+	commit *gitsync.Commit // if it is not the applier's
+	pinned []swarm.Service // see Rendering.Pinned
 }
 
 // selectStacks sets the members of the preview. These are the stacks that a request has named or given an
