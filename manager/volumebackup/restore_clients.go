@@ -302,7 +302,7 @@ func (t *term) missingData(ctx context.Context, r swarm.Restore) string {
 		volumes = append(volumes, placement.MountedVolumes(record.Name, service)...)
 	}
 	for _, volume := range volumes {
-		list, name := copiesOf(view, volume), view.VolumeName(volume).Shown()
+		list, name := copiesOf(view, volume).WithoutSeeds(), view.VolumeName(volume).Shown()
 		live := list.OfKind(copies.Live)
 		lost, found := live.Where(func(c copies.Copy) bool { return !c.Usable() }).Newest()
 		switch other, restoring := view.Restoring(volume); {

@@ -56,7 +56,7 @@ func (t *term) planFrom(ctx context.Context, view *store.View, request control.R
 	}
 	request.AnyCopy = request.AnyCopy && t.Store.Speaks(swarm.ChangeLevel)
 	steps, err := t.planSteps(ctx, view, l, chooser{view, request, list})
-	if isNone(err) && len(list) == len(list.OfKind(copies.Live)) && len(view.Backups()) > 0 {
+	if isNone(err) && len(list) == len(list.OfKind(copies.Live, copies.Seed)) && len(view.Backups()) > 0 {
 		err = fmt.Errorf("%w, and pass --from if they are listed under another name", err)
 	}
 	if err != nil {

@@ -174,7 +174,7 @@ func (t *term) mask(ctx context.Context, job *restoreJob) error {
 		request.Args = dbdump.Mask(policy.Type)
 	}
 	if err := t.command(ctx, request, maskInput(mask), io.Discard); err != nil {
-		return maskFailure(cmp.Or(mask.File, "the command")+" failed", err)
+		return maskFailure(cmp.Or(mask.File, "mask.command"), err)
 	}
 	if !policy.Dumps() {
 		_, err = t.stopTask(ctx, task)

@@ -1,0 +1,262 @@
+package volumebackup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/previewenv"
+	"github.com/gitswarm/gitswarm/internal/seeding"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// seedingNodes adds seeds to stagingNodes. Production is on n1, and everything else is placed on n2. Like a real
+// database, the command "mask" leaves the original next to the masked rows, and "dump" prints only the rows.
+type seedingNodes struct{ *stagingNodes }
+
+func (n seedingNodes) Command(ctx context.Context, request swarm.ExecRequest, input io.Reader, output io.Writer) error {
+	task, _ := n.c.Store.View().Task(request.Task)
+	staged := n.get(stagedKey(task.Node))
+	switch rows, _, _ := strings.Cut(staged, " | log: "); {
+	case request.Args[0] == "mask":
+		n.set(stagedKey(task.Node), "masked "+strings.TrimPrefix(staged, "backup ")+" | log: "+staged)
+	case request.Args[0] == "dump" && task.ForRestore():
+		_, _ = io.WriteString(output, rows)
+	default:
+		return n.stagingNodes.Command(ctx, request, input, output)
+	}
+	return n.enter(ctx, request.Args[0], task.Node)
+}
+
+func (n seedingNodes) ServeBackup(ctx context.Context, node swarm.NodeID, request swarm.BackupRequest) error {
+	if err := n.stagingNodes.ServeBackup(ctx, node, request); err != nil {
+		return err
+	}
+	switch request.Task {
+	case swarm.KeepSeed:
+		n.set(fileKey(node, request.Seed), n.get(stagedKey(node)))
+	case swarm.CopySeed:
+		n.set(stagedKey(node), cmp.Or(n.get(fileKey(node, request.Seed)), "nothing"))
+	}
+	return nil
+}
+
+func (n seedingNodes) AsideCopies(_ context.Context, node swarm.NodeID, volume swarm.VolumeID) (seeds []swarm.AsideCopy, _ error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for key := range n.data {
+		if id, _ := strings.CutPrefix(key, string(node)+"/"); strings.HasPrefix(id, "seed-") && volume == "shop/data" {
+			seeds = append(seeds, swarm.AsideCopy{Volume: volume, ID: id, Reason: swarm.AsideSeed, Size: 1000})
+		}
+	}
+	return seeds, nil
+}
+
+func (n seedingNodes) PlaceRestore(_ context.Context, r swarm.Restore, _ swarm.Service) (swarm.NodeID, error) {
+	if r.To == "n1" {
+		return "", errors.New("constraint")
+	}
+	return "n2", nil
+}
+
+type seedable struct{ restorable }
+
+func masked(policy swarm.BackupPolicy) swarm.BackupPolicy {
+	policy.Mask = &swarm.MaskPolicy{Command: []string{"mask"}}
+	return policy
+}
+
+func inSeedable(t *testing.T, policy swarm.BackupPolicy, rule string, test func(seedable)) {
+	inRestorable(t, policy, func(r restorable) {
+		c := seedable{r}
+		c.stepDown()
+		nodes := seedingNodes{c.nodes}
+		c.Nodes, c.Runs = nodes, nodes
+		record, _ := c.Store.View().Stack("shop")
+		c.do(store.Command{PutSource: &swarm.Source{ID: "git"}})
+		c.do(store.Command{AcceptStacks: &store.AcceptStacks{Source: "git", Stacks: []store.AcceptStack{{Name: "shop", Head: record.Head}}}})
+		c.grant(rule)
+		c.lead()
+		test(c)
+	})
+}
+
+func (c seedable) grant(rule string) {
+	c.do(store.Command{PutGrants: &store.PutGrants{Grants: []swarm.Grant{{Stack: "shop", Rule: rule, Value: seeding.Previews}}}})
+}
+
+// open requests a preview of the stack, with the data of the given source.
+func (c seedable) open(name string, from swarm.SourceID) {
+	db := swarm.Service{Name: "db", Replicas: 1, Task: swarm.TaskSpec{Mounts: []swarm.Mount{{Kind: swarm.MountVolume, Source: "data"}}}}
+	c.stacks.Store(swarm.Digest("preview"), &swarm.Stack{Services: []swarm.Service{db}})
+	c.do(store.Command{AcceptStacks: &store.AcceptStacks{
+		LogKeys: true,
+		Stacks: []store.AcceptStack{{
+			Name: previewenv.StackName(name, "shop"), Head: swarm.Rendered{Content: "preview"}, Preview: &swarm.Preview{Name: name, Source: "git"},
+		}},
+		Preview: &previewenv.Record{Source: "git", Name: name, Request: previewenv.Request{DataFrom: from, Members: []previewenv.Member{{Stack: "shop"}}}},
+	}})
+}
+
+// wantData lets the leader work, and checks the state of a preview's volume and the files that n2 got last.
+func (c seedable) wantData(name string, state previewenv.VolumeState, reason, files string) {
+	c.Helper()
+	c.advance(2 * time.Minute)
+	preview, _ := c.Store.View().PreviewEnvironment("git", name)
+	v := preview.Data.Volume(swarm.NewVolumeID(previewenv.StackName(name, "shop"), "data"))
+	if v.State != state || !strings.Contains(v.Reason, reason) || strings.Contains(v.Reason, "ana@example.org") {
+		c.Errorf("volume = %+v, want state %q and reason %q", v, state, reason)
+	}
+	c.want("files of the preview", c.get("n2"), files)
+	c.want("production's files", c.get("n1"), "rows")
+	c.want("production's replicas", c.serving(), "n1")
+	c.want("staged copy", c.get(stagedKey("n2")), "")
+}
+
+func TestPreviewsShareOneSeedThatWasLoadedAgainAfterMasking(t *testing.T) {
+	inSeedable(t, masked(dumps()), seeding.MaskedData, func(c seedable) {
+		c.open("pr-1", "git")
+		c.open("pr-2", "git")
+		c.wantData("pr-1", previewenv.Seeded, "", "masked 1")
+		c.wantData("pr-2", previewenv.Seeded, "", "masked 1")
+		c.want("runs of the mask", c.targetsOf("mask"), "n2")
+		c.want("copies", c.targetsOf(string(swarm.CopySeed)), "n2 n2")
+		c.want("the backup is verified", c.lastBackup().Drill.Ended.IsZero(), false)
+	})
+}
+
+func TestPreviewKeepsItsRowsUntilItIsReset(t *testing.T) {
+	inSeedable(t, masked(dumps()), seeding.MaskedData, func(c seedable) {
+		c.open("pr-1", "git")
+		c.wantData("pr-1", previewenv.Seeded, "", "masked 1")
+		c.set("n2", "a reviewer's rows")
+		c.seed("2")
+		c.open("pr-1", "git")
+		c.wantData("pr-1", previewenv.Seeded, "", "a reviewer's rows")
+
+		reset := func() {
+			if err := c.ResetPreview(c.Context(), "git", "pr-1", "ana"); err != nil {
+				c.Fatal(err)
+			}
+		}
+		reset()
+		c.wantData("pr-1", previewenv.Seeded, "", "masked 2")
+		c.open("pr-1", "")
+		reset()
+		c.wantData("pr-1", previewenv.Empty, "", "nothing")
+	})
+}
+
+func TestPreviewGetsOnlyWhatWasGranted(t *testing.T) {
+	inSeedable(t, dumps(), seeding.MaskedData, func(c seedable) {
+		c.open("pr-1", "git")
+		c.wantData("pr-1", previewenv.LoadFailed, "gitswarm policy grant shop/db unmasked-data previews", "")
+		c.grant(seeding.UnmaskedData)
+		c.wantData("pr-1", previewenv.Seeded, "", "backup 1")
+	})
+}
+
+func TestDataIsWithheldIfItsPermissionEndsWhileItIsPrepared(t *testing.T) {
+	for name, tt := range map[string]struct {
+		end   func(seedable)
+		state previewenv.VolumeState
+	}{
+		"revoked grant": {func(c seedable) { c.grant("privileged") }, previewenv.LoadFailed},
+		"fork's commit": {func(c seedable) { c.open("pr-1", "") }, previewenv.Empty},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inSeedable(t, masked(dumps()), seeding.MaskedData, func(c seedable) {
+				release := c.block("mask")
+				c.open("pr-1", "git")
+				c.advance(time.Minute)
+				tt.end(c)
+				release()
+				c.wantData("pr-1", tt.state, "", "")
+			})
+		})
+	}
+}
+
+// failedCommand is the error of a command that has exited with 3.
+type failedCommand struct{ error }
+
+func (failedCommand) ExitCode() int { return 3 }
+
+func TestFailedMaskLeavesNoSeedAndIsNotRepeated(t *testing.T) {
+	inSeedable(t, masked(dumps()), seeding.MaskedData, func(c seedable) {
+		c.fail("mask", failedCommand{errors.New("duplicate key ana@example.org")})
+		c.open("pr-1", "git")
+		c.open("pr-2", "git")
+		c.advance(time.Hour)
+		c.wantData("pr-1", previewenv.LoadFailed, "was not masked: mask.command: the command exited with 3", "")
+		c.wantData("pr-2", previewenv.LoadFailed, "was not masked", "")
+		c.want("runs of the mask", c.targetsOf("mask"), "n2")
+		c.want("seeds", c.targetsOf(string(swarm.KeepSeed)), "")
+		c.want("the backup is blamed", c.lastBackup().Drill.Failed(), false)
+		c.want("an event quotes a row", slices.ContainsFunc(c.Store.View().Events(0, 1000), func(e swarm.Event) bool { return strings.Contains(e.Text, "ana@") }), false)
+
+		c.fail("mask", nil)
+		c.seed("2")
+		c.wantData("pr-1", previewenv.Seeded, "", "masked 2")
+		record, _ := c.Store.View().Stack("shop")
+		c.want("problem", record.Drills["shop/data"].SeedProblem, "")
+	})
+}
+
+func TestSeedIsMadeOfTheNewestBackupThatLoads(t *testing.T) {
+	inSeedable(t, masked(dumps()), seeding.MaskedData, func(c seedable) {
+		c.seed("2")
+		release := c.block("load")
+		c.fail("load", errors.New("syntax error at ana@example.org"))
+		c.open("pr-1", "git")
+		c.advance(time.Minute)
+		c.fail("load", nil)
+		release()
+		c.wantData("pr-1", previewenv.Seeded, "", "masked 1")
+		c.want("the newest backup has failed a drill", c.lastBackup().Drill.Failed(), true)
+	})
+}
+
+func TestNewLeaderPreparesAnInterruptedSeedAgain(t *testing.T) {
+	inSeedable(t, masked(dumps()), seeding.MaskedData, func(c seedable) {
+		release := c.block("mask")
+		c.open("pr-1", "git")
+		c.advance(time.Minute)
+		c.stepDown()
+		release()
+		c.lead()
+		c.wantData("pr-1", previewenv.Seeded, "", "masked 1")
+	})
+}
+
+func TestPreviewWithoutRoomSaysSoAndRecovers(t *testing.T) {
+	inSeedable(t, masked(dumps()), seeding.MaskedData, func(c seedable) {
+		c.open("pr-1", "git")
+		c.wantData("pr-1", previewenv.Seeded, "", "masked 1")
+		c.set("n2", "")
+		c.nodes.free.Store(1999)
+		c.open("pr-2", "git")
+		c.wantData("pr-2", previewenv.LoadFailed, "no room", "")
+		c.nodes.free.Store(2000)
+		c.wantData("pr-2", previewenv.Seeded, "", "masked 1")
+	})
+}
+
+func TestMaskedRestoreNeverReplacesTheVolumesOwnData(t *testing.T) {
+	inSeedable(t, masked(dumps()), seeding.MaskedData, func(c seedable) {
+		c.open("pr-1", "git")
+		c.wantData("pr-1", previewenv.Seeded, "", "masked 1")
+		_, err := c.BeginRestore(c.Context(), control.RestoreRequest{Volume: "shop/data", Mask: true}, "ana")
+		c.wantError(err, "--from")
+		seeds, _ := seedingNodes{c.nodes}.AsideCopies(c.Context(), "n2", "shop/data")
+		_, err = c.BeginRestore(c.Context(), control.RestoreRequest{Volume: "shop/data", Copy: seeds[0].ID}, "ana")
+		c.wantError(err, "a seed may be masked")
+	})
+}
