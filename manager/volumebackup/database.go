@@ -1,6 +1,8 @@
 package volumebackup
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -179,13 +181,49 @@ func (t *term) adoptFiles(ctx context.Context, job *restoreJob) error {
 		err = t.command(ctx, swarm.ExecRequest{Task: task, Args: findOwner, Env: t.restoreEnv(job)}, nil, &owner)
 	}
 	if err == nil && owner.String() != "" {
-		err = t.command(ctx, swarm.ExecRequest{Task: task, Args: adopt, Env: t.restoreEnv(job), User: owner.String()}, nil, io.Discard)
+		passwords := t.initialPasswords(ctx, job, task)
+		err = t.command(ctx, swarm.ExecRequest{Task: task, Args: adopt, Env: t.restoreEnv(job), User: owner.String()}, passwords, io.Discard)
 	}
 	if err != nil && !job.Staging.Open { // a user can still look at an open copy
 		return fmt.Errorf("the files could not be given the database name and passwords of %s (--skip-verify keeps those that they have): %w", job.Service, err)
 	}
 	_, err = t.stopTask(ctx, task)
 	return err
+}
+
+// maxPasswordsSize limits the statements that set the passwords of a service's init scripts, in bytes.
+const maxPasswordsSize = 1 << 20
+
+// initialPasswords returns the input for dbdump.AdoptFiles that gives the accounts of the service's init scripts the
+// destination's passwords. Only the scripts know those, so they run on a volume that goes with its task.
+func (t *term) initialPasswords(ctx context.Context, job *restoreJob, host swarm.TaskID) io.Reader {
+	findScripts, export := dbdump.InitialPasswords(job.database())
+	scripts, passwords := lastLine{limit: 100}, lastLine{limit: maxPasswordsSize}
+	if export == nil || !t.foreign(job) || job.Staging.Open {
+		return strings.NewReader("")
+	}
+	err := t.command(ctx, swarm.ExecRequest{Task: host, Args: findScripts}, nil, &scripts)
+	if err == nil && scripts.String() != "" {
+		run := *job
+		run.Phase, run.service.Backup = swarm.RestoreLoading, &swarm.BackupPolicy{Type: job.database()} // see runs.RestoreSpec
+		run.service.Task.Mounts = slices.Clone(run.service.Task.Mounts)
+		for i := range run.service.Task.Mounts {
+			if mount := &run.service.Task.Mounts[i]; job.restores(mount) {
+				mount.Source = ""
+			}
+		}
+		var task swarm.TaskID
+		if task, err = t.startTask(ctx, &run, 0); err == nil {
+			err = t.command(ctx, swarm.ExecRequest{Task: task, Args: export, Whole: true}, nil, &passwords)
+			_, stopErr := t.stopTask(ctx, task)
+			err = cmp.Or(err, stopErr)
+		}
+	}
+	if err != nil {
+		job.Staging.Warning = fmt.Sprintf("the accounts of the init scripts keep the backup's passwords, because the scripts failed: %v", err)
+		return strings.NewReader("")
+	}
+	return bytes.NewReader(passwords.tail)
 }
 
 // expectDatabase returns an error if the service keeps a database in the volume, and the staged files

@@ -49,6 +49,9 @@ await() {
 	done
 }
 
+# nap waits between two checks of a server that is about to be ready. POSIX has only whole seconds.
+nap() { sleep 0.05 2>/dev/null || sleep 1; }
+
 # bitnami_setup: succeeds while the entrypoint of a Bitnami image runs. Its temporary servers look
 # like the real one, which then replaces the entrypoint's process.
 bitnami_setup() {

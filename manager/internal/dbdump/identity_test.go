@@ -128,7 +128,7 @@ func (r refresh) check(t *testing.T, staging *container) {
 }
 
 // adoptFiles gives the files of a container, which it stops, to a new server.
-func adoptFiles(t *testing.T, from *container, s server) *container {
+func adoptFiles(t *testing.T, from *container, s server, passwords ...byte) *container {
 	t.Helper()
 	must(t, from.process.Process.Signal(syscall.SIGTERM))
 	must(t, from.process.Wait())
@@ -143,7 +143,7 @@ func adoptFiles(t *testing.T, from *container, s server) *container {
 	if s.kind == swarm.Postgres { // see docker-entrypoint.sh
 		adopt = append([]string{"/usr/bin/unshare", "--map-user=nobody", "--map-group=nogroup"}, adopt...)
 	}
-	_, err := c.exec(nil, adopt...)
+	_, err := c.exec(passwords, adopt...)
 	must(t, err)
 	must(t, c.process.Process.Signal(os.Kill))
 	c.process.Wait()
@@ -234,11 +234,20 @@ func TestAccountsOfInitScriptsKeepTheirPasswordsInAnotherStack(t *testing.T) {
 			t.Parallel()
 			s := servers[name].with(dbdump.ForeignEnv)
 			s.init, s.seed, s.client = test.init, "", "true"
-			_, dump := seeded(t, s)
+			production, dump := seeded(t, s)
 			s.init = strings.Replace(s.init, "secret", "other", 1)
 			staging := newContainer(t, s, newPassword)
+			_, export := dbdump.InitialPasswords(s.kind)
+			passwords, err := staging.exec(nil, export...)
+			must(t, err)
 			must(t, staging.restore(dump))
-			_, err := staging.exec(nil, "sh", "-c", test.login)
+			_, err = staging.exec(nil, "sh", "-c", test.login)
+			must(t, err)
+
+			fromFiles := adoptFiles(t, production, s, passwords...)
+			_, err = fromFiles.exec(nil, dbdump.Connect(s.kind)...)
+			must(t, err)
+			_, err = fromFiles.exec(nil, "sh", "-c", test.login)
 			must(t, err)
 		})
 	}

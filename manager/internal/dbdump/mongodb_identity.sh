@@ -78,7 +78,7 @@ adopt_files() {
 	login=$read_env
 	until (js 'print("")') >/dev/null 2>&1; do
 		kill -0 $server 2>/dev/null || fail "$(grep -m 1 '"s":"[EF]"' "$log" || tail -n 1 "$log")"
-		sleep 1
+		nap
 	done
 	adopt || exit
 	[ -z "$GITSWARM_USER" ] || js "var exists = run('admin', {usersInfo: env('GITSWARM_USER')}).users.length;

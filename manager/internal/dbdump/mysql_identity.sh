@@ -44,6 +44,9 @@ note_initial() {
 	initial_passwords=$(printf '%s\n' "$initial_passwords" | sed 's/^CREATE USER /ALTER USER IF EXISTS /; s/ DEFAULT ROLE .* REQUIRE / REQUIRE /')
 }
 
+# print_passwords prints statements that give the accounts of the init scripts their passwords in another server.
+print_passwords() { connect && note_initial && printf '%s\n' "$initial_passwords"; }
+
 # adopt renames the source's database and user in a server that has both.
 adopt() {
 	source='' old_user=''
@@ -189,6 +192,7 @@ files_owner() {
 # adopt_files OPTION...: works on the files of another server, whose passwords are unknown. It runs as
 # their owner, and starts a server of its own that only that user can reach.
 adopt_files() {
+	initial_passwords=$(cat) # see print_passwords
 	find_files "$@"
 	read_settings
 	daemon=$(program "${client##*/}d" mysqld) && work=$(mktemp -d || mktemp -d "$data/.XXXXXX") || exit
@@ -200,7 +204,7 @@ adopt_files() {
 	user=$scratch MYSQL_PWD=''
 	until sql -e 'SELECT 1 FROM mysql.user' >/dev/null 2>&1; do
 		kill -0 $server 2>/dev/null || fail "$(grep -m 1 ERROR "$work/log" || tail -n 1 "$work/log")"
-		sleep 1
+		nap
 	done
 	configure_server && adopt_root && adopt && expect_login || exit
 	sql -e "$unlogged DROP USER $scratch@localhost" && kill $server && wait $server && rm -rf "$work"

@@ -33,6 +33,13 @@ note_initial() {
 		initial_passwords=$(ask "SELECT format('ALTER ROLE %I PASSWORD %L;', rolname, rolpassword) FROM pg_authid WHERE rolcanlogin AND oid <> 10")
 }
 
+# print_passwords prints statements that give the accounts of the init scripts their passwords in another server.
+print_passwords() {
+	connect
+	is_app_user || ask "SELECT format('SELECT %L FROM pg_roles WHERE rolname = %L \\gexec', format('ALTER ROLE %I PASSWORD %L', rolname, rolpassword), rolname)
+		FROM pg_authid WHERE rolcanlogin AND oid <> 10"
+}
+
 adopt_database() {
 	if [ -z "$source_database$database_is_set" ] && lacks "$(list_databases)" "$database"; then
 		source_database=$(owner_of template1) || return # without POSTGRES_DB, it is named after the superuser
@@ -154,6 +161,7 @@ files_owner() {
 # adopt_files works on the files of another server, whose superuser and password are unknown. It runs
 # as their owner, and starts a server of its own that only that user can reach.
 adopt_files() {
+	initial_passwords=$(cat) # see print_passwords
 	read_settings
 	program pg_ctl >/dev/null
 	work=$data/$scratch
@@ -169,7 +177,7 @@ adopt_files() {
 	export PGHOST="$work" PGPORT=5432 PGUSER="$scratch" PGDATABASE=template1 PGOPTIONS="$PGOPTIONS $restore_options"
 	until pg_isready -q; do
 		kill -0 $server 2>/dev/null || fail "$(tail -n 1 "$work/log")"
-		sleep 1
+		nap
 	done
 	adopt_database && adopt_logins "$(matching "$admin" contains "$(list_logins)")" && ask 'ALTER ROLE :"new" SUPERUSER LOGIN' '' "$admin" && set_password "$admin" "$password" || exit
 	PGUSER=$admin
