@@ -134,6 +134,9 @@ func (t *term) checkSpace(ctx context.Context, job *restoreJob) (free int64, err
 		if need, free, err = t.measureSpace(ctx, job); err != nil {
 			return finalError{fmt.Errorf("%w; if the node is lost, try again once `gitswarm node ls` shows it as down", err)}
 		}
+		if err := lowOnSpace(t.Store.View(), job.Restore); err != nil {
+			return finalError{err}
+		}
 		if free >= need {
 			return nil
 		}
@@ -155,11 +158,22 @@ func noRoom(r swarm.Restore, text string) error {
 	return roomError{publicError{text: text}}
 }
 
+// lowOnSpace returns an error if r prepares or copies a seed on a node that is low on disk space.
+func lowOnSpace(view *store.View, r swarm.Restore) error {
+	if node, _ := view.Node(r.To); r.Staging.Seed != "" && node.Description.LowSpace != "" {
+		return noRoom(r, fmt.Sprintf("there is no room for it, because node %s is low on disk space", hostname(view, r.To)))
+	}
+	return nil
+}
+
 // watchSpace returns an error once a node has less than the given number of bytes free, and nil
 // when ctx is done.
 func (t *term) watchSpace(ctx context.Context, r swarm.Restore, least int64) error {
 	meter := t.extensions().volumes
 	for sleep.For(ctx, spacePollInterval) == nil {
+		if err := lowOnSpace(t.Store.View(), r); err != nil {
+			return environmentError{err}
+		}
 		if meter == nil {
 			continue
 		}
@@ -268,6 +282,13 @@ func (t *term) load(ctx context.Context, job *restoreJob) error {
 	if err != nil {
 		return fmt.Errorf("the service did not start on an empty volume: %w", startError{err})
 	}
+	compact := func(args []string) { // a seed that is not compact still works
+		if becomesSeed := preparesSeed(job.Restore) && policy.Mask == nil; becomesSeed && args != nil {
+			_ = t.command(ctx, swarm.ExecRequest{Task: task, Args: args, Env: env}, nil, io.Discard)
+		}
+	}
+	before, after := dbdump.Compact(policy.Type)
+	compact(before)
 	request := swarm.ExecRequest{Task: task, Args: policy.Restore, Env: env, ReadsAll: true}
 	if policy.Type != "" {
 		request.Env = append(request.Env, t.restoreEnv(job)...)
@@ -275,6 +296,7 @@ func (t *term) load(ctx context.Context, job *restoreJob) error {
 	if err := t.pipeBackup(ctx, job.backup, func(input io.ReadCloser) error { return t.command(ctx, request, input, io.Discard) }); err != nil {
 		return fmt.Errorf("the restore command failed: %w", err)
 	}
+	compact(after)
 	if err := t.removeUpload(ctx, job.Restore); err != nil {
 		return environmentError{err}
 	}

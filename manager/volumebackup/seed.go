@@ -162,6 +162,7 @@ func (t *term) mask(ctx context.Context, job *restoreJob) error {
 	if kind := job.database(); job.backup.Type != "" || job.backup.Files && kind != "" {
 		policy = dbdump.Resolve(swarm.BackupPolicy{Type: kind})
 	}
+	policy.Mask = nil // the second load is the seed's last
 	run := *job
 	run.Phase, run.service.Backup = swarm.RestoreLoading, &policy // see runs.RestoreSpec
 	run.exits = job.exits || !policy.Dumps()

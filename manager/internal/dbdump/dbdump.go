@@ -96,6 +96,15 @@ func Client(kind swarm.DatabaseType) []string { return command(kind, "client") }
 // scheduled jobs. They stay off after a restart, if the server can store the setting.
 func PauseJobs(kind swarm.DatabaseType) []string { return command(kind, "pause_jobs") }
 
+// Compact returns two commands that go before and after a restore whose files will be copied many times. They keep
+// the files small, and spare each copy the writes of its first reads. Both are nil if the type needs neither.
+func Compact(kind swarm.DatabaseType) (before, after []string) {
+	if kind != swarm.Postgres {
+		return nil, nil
+	}
+	return command(kind, "begin_compact"), command(kind, "end_compact")
+}
+
 // ForeignEnv is the variable that tells a restore that its backup may be that of another stack.
 const ForeignEnv = "GITSWARM_FOREIGN=1"
 

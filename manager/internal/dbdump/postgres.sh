@@ -269,3 +269,13 @@ pause_jobs() {
 SELECT 'ALTER SYSTEM SET cron.launch_active_jobs = off', 'SELECT pg_reload_conf()' FROM pg_settings WHERE name = 'cron.launch_active_jobs' \gexec
 SQL
 }
+
+# A load leaves up to max_wal_size of WAL files for later use, unless they are deleted instead of recycled.
+begin_compact() { connect && sql --output /dev/null -c 'ALTER SYSTEM SET wal_recycle = off' -c 'SELECT pg_reload_conf()'; }
+
+# The setting is not reloaded, so it lasts until the server has shut down.
+end_compact() {
+	connect
+	sql -c 'ALTER SYSTEM RESET wal_recycle'
+	each_database 'NOT datistemplate' sql -c 'VACUUM (FREEZE, ANALYZE)' && sql -c CHECKPOINT
+}
