@@ -23,6 +23,7 @@ import (
 	"github.com/gitswarm/gitswarm/daemon"
 	"github.com/gitswarm/gitswarm/internal/kv/operator"
 	kvserver "github.com/gitswarm/gitswarm/internal/kv/server"
+	"github.com/gitswarm/gitswarm/internal/previewenv"
 	"github.com/gitswarm/gitswarm/internal/security/identity"
 	"github.com/gitswarm/gitswarm/internal/security/seal"
 	"github.com/gitswarm/gitswarm/internal/util/codec"
@@ -96,7 +97,7 @@ func (w *world) serve(t testing.TB) (stop func()) {
 	server := api.New(api.Config{
 		View: view, Changes: changes, Blobs: w.blobs, Explain: daemon.ExplainStore, Scratch: t.TempDir(),
 		Sources: fakeManager, Rollouts: fakeManager, Stacks: fakeManager, Volumes: fakeManager, Networks: fakeManager, Planner: fakeManager, Streams: fakeManager,
-		Nodes: fakeManager, Keys: fakeManager, Upkeep: fakeManager, Users: fakeManager, Forges: w.forge.issuer.Client().Transport, Hosts: fakeHosts{}, Previews: fakeManager, Webhooks: fakeManager, Notifications: notify.New(notify.Config{Store: w.store, Log: slog.New(slog.DiscardHandler)}), Machine: &w.place, Node: worldNode,
+		Nodes: fakeManager, Keys: fakeManager, Upkeep: fakeManager, Users: fakeManager, Forges: w.forge.issuer.Client().Transport, Hosts: fakeHosts{}, Previews: fakeManager, Backups: fakeBackups{world: w}, Webhooks: fakeManager, Notifications: notify.New(notify.Config{Store: w.store, Log: slog.New(slog.DiscardHandler)}), Machine: &w.place, Node: worldNode,
 		Version: api.Version{Version: "v0.0.0-test", Go: "go1"}, KV: operator.New(w.store, w.kv), Outages: w,
 	})
 	listener, err := unixsocket.Listen(strings.TrimPrefix(w.host, "unix://"))
@@ -297,6 +298,10 @@ func (w *world) command(ts *testscript.TestScript, neg bool, args []string) {
 			Name: swarm.StackName(args[0]), Head: w.render(args[0], "3f2c91a2", "Ana", "try", []string{"web=1@web:1"}),
 			Preview: &swarm.Preview{Name: "pr-1", Source: worldSource, Until: time.Now().Add(time.Hour)},
 		}}}})
+	case "data": // PREVIEW STATE [REASON]
+		w.setPreviewData(args[0], previewenv.VolumeState(args[1]), append(args, "")[2])
+	case "rehearsed": // PREVIEW MIGRATION [ROLLBACK]
+		w.endRehearsal(args[0], previewenv.Verdict(args[1]), previewenv.Verdict(append(args, "")[2]))
 	case "remove": // STACK
 		w.do(store.Command{AcceptStacks: &store.AcceptStacks{Source: worldSource, Stacks: []store.AcceptStack{{Name: swarm.StackName(args[0]), Removed: true}}}})
 		w.decide(swarm.StackName(args[0]), swarm.Decision{Gone: true}, nil)

@@ -51,3 +51,17 @@ func TestNodesLearnThePhaseOfTheStackThatAPreviewWaitsFor(t *testing.T) {
 		})
 	})
 }
+
+func TestVisitorsAreNotToldThatAPreviewWithoutDataIsHealthy(t *testing.T) {
+	head := swarm.Rendered{Revision: "fix@sha1:3f2c91a", Content: "sha256:1"}
+	stack := swarm.StackRecord{Name: "pr-1-shop", Head: head, Accepted: head, Healthy: head, Rollout: swarm.Rollout{ID: 1, To: head, Phase: swarm.PhaseHealthy}}
+	for state, want := range map[previewenv.VolumeState]previewenv.Phase{
+		previewenv.Loading: previewenv.Starting, previewenv.LoadFailed: previewenv.Failed, previewenv.Seeded: previewenv.StateOf(stack).Phase,
+	} {
+		preview := previewenv.Preview{Name: "pr-1", Stacks: []swarm.StackRecord{stack}, Data: previewenv.Data{Volumes: []previewenv.Volume{{State: state}}}}
+		got := assignedPreview(preview, stack)
+		if got.Phase != string(want) || (got.Command == "gitswarm preview inspect pr-1") == (state == previewenv.Seeded) {
+			t.Errorf("with %s data, visitors see %+v, want phase %s", state, got, want)
+		}
+	}
+}

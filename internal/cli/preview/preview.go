@@ -52,7 +52,7 @@ func applyCommand(a *cli.App) *cobra.Command {
 			"stacks that they depend on. A request for the same commit keeps the earlier images and variables.\n\n" +
 			"The command prints the preview's URLs to standard output and its login credentials to standard error.\n\n" +
 			"If the preview starts with data, --wait also waits for the data and for the rehearsal of the migration.\n" +
-			"The exit code is 1 if either fails.\n\n" +
+			"The exit code is 2 if either fails.\n\n" +
 			"If a stack is rejected, nothing is changed and the exit code is 4. If REF changes no stack, there is\n" +
 			"no preview afterwards and the exit code is 0.",
 		Example: "  gitswarm preview apply --name pr-42 --ref 3f2c91ab04d7c1d4be5c8f1e0b7a9d2f6e4c3b21 --ttl 3d --wait\n" +
