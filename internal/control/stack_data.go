@@ -63,5 +63,6 @@ type RestoredVolume struct {
 	Copy     string     `json:"copy,omitempty" doc:"ID of the copy; absent if a backup has yet to be taken"`
 	Kind     string     `json:"kind,omitempty" doc:"kind of the copy, such as backup or aside"`
 	Taken    *time.Time `json:"taken,omitempty" doc:"time of the copy's data"`
+	Masked   bool       `json:"masked,omitempty" doc:"the copy passes through its volume's mask"`
 	New      bool       `json:"new,omitempty" doc:"the volume has no data that the restore would set aside"`
 }

@@ -23,6 +23,7 @@ type volumeRestoreBody struct {
 	SkipVerify   bool   `json:"skip_verify,omitempty" doc:"switch to the restored data without starting the service on it first"`
 	AllowPreview bool   `json:"allow_preview,omitempty" doc:"allow restoring another volume's backup into a preview"`
 	SkipPreStart bool   `json:"skip_pre_start,omitempty" doc:"do not run pre_start on the restored data"`
+	Mask         bool   `json:"mask,omitempty" doc:"with from: pass the backup through that volume's mask"`
 
 	Copy     string `json:"copy,omitempty" maxLength:"64" doc:"in place of backup: the ID of a copy of any kind"`
 	CopyNode string `json:"copy_node,omitempty" maxLength:"255" doc:"node that has the copy, if several have one with its ID; defaults to node"`
@@ -54,7 +55,7 @@ func (s *Server) listRestores(ctx context.Context, in *struct {
 
 func (s *Server) restoreRequest(in volumeRestoreBody) (control.RestoreRequest, error) {
 	request := control.RestoreRequest{
-		Volume: s.volumeID(in.Volume), Backup: in.Backup, SkipVerify: in.SkipVerify, AllowPreview: in.AllowPreview,
+		Volume: s.volumeID(in.Volume), Backup: in.Backup, SkipVerify: in.SkipVerify, AllowPreview: in.AllowPreview, Mask: in.Mask,
 		Slots: swarm.NewSlotSet(swarm.SlotSet(in.Replicas).List()...), SkipPreStart: in.SkipPreStart, Copy: in.Copy, AnyCopy: in.AnyCopy,
 	}
 	if in.Backup != "" && in.Copy != "" {

@@ -23,6 +23,7 @@ type (
 		SkipVerify   bool `json:"skip_verify,omitempty" doc:"switch to the restored data without starting any service on it first"`
 		SkipPreStart bool `json:"skip_pre_start,omitempty" doc:"do not run pre_start steps and one-shot services again"`
 		AllowPreview bool `json:"allow_preview,omitempty" doc:"allow restoring another stack's backups into a preview"`
+		Mask         bool `json:"mask,omitempty" doc:"with from: mask each volume, and skip those without a mask unless a grant releases them"`
 		DryRun       bool `json:"dry_run,omitempty" doc:"only report what would be restored"`
 	}
 )
@@ -55,7 +56,7 @@ func (s *Server) restoreStack(ctx context.Context, in *struct{ Body stackRestore
 		return nil, err
 	}
 	restore, err := s.stackData().RestoreStack(ctx, control.StackRestoreRequest{
-		Stack: stack, From: swarm.StackName(in.Body.From), ID: in.Body.ID, DryRun: in.Body.DryRun,
+		Stack: stack, From: swarm.StackName(in.Body.From), ID: in.Body.ID, DryRun: in.Body.DryRun, Mask: in.Body.Mask,
 		SkipVerify: in.Body.SkipVerify, SkipPreStart: in.Body.SkipPreStart, AllowPreview: in.Body.AllowPreview,
 	}, access.By(ctx))
 	if err != nil {

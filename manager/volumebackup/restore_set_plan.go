@@ -10,6 +10,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/copies"
+	"github.com/gitswarm/gitswarm/internal/seeding"
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -28,6 +29,8 @@ type setPlan struct {
 	lists   map[swarm.VolumeID]copies.List // of the source volumes
 	jobs    []restoreJob
 	chosen  copies.List // of each job
+
+	masks bool // the volume that is being planned passes through its mask
 }
 
 // planRestoreSet chooses a copy for each volume of a stack, and checks that all of them can be restored.
@@ -38,6 +41,9 @@ func (t *term) planRestoreSet(ctx context.Context, view *store.View, request con
 	p = setPlan{request: request, lists: lists, now: t.Store.Now(), StackRestore: control.StackRestore{Stack: string(request.Stack), From: string(request.From)}}
 	if p.data, err = t.stackDataOf(ctx, view, request.Stack); err != nil {
 		return p, err
+	}
+	if request.Mask && request.From == "" {
+		return p, errors.New("masking would destroy the stack's own data; name another stack with --from")
 	}
 	if p.data.record.Preview != nil && request.From != "" && !request.AllowPreview {
 		return p, fmt.Errorf("it is a preview, so the code of a pull request could read the data of %s; to restore it anyway, pass --allow-preview", request.From)
@@ -55,6 +61,8 @@ func (t *term) planRestoreSet(ctx context.Context, view *store.View, request con
 	}
 	switch {
 	case len(p.Volumes) > 0:
+	case request.Mask:
+		return p, p.data.errNothing()
 	case request.ID != "":
 		return p, fmt.Errorf("no backup and no data that was set aside has the ID %s; see `gitswarm backup ls`", request.ID)
 	case request.From != "" && len(p.data.volumes) > 0:
@@ -88,6 +96,14 @@ func (t *term) planVolume(ctx context.Context, view *store.View, p *setPlan, vol
 	if err != nil {
 		return err
 	}
+	if p.request.Mask && len(list) > 0 {
+		if reason, err := t.planMask(ctx, view, p, source); err != nil {
+			return err
+		} else if reason != "" {
+			p.data.skip(name, reason)
+			return nil
+		}
+	}
 	chosen, err := p.choose(view, l, source, list)
 	refresh := p.request.From != "" && p.request.ID == "" && list.Intact()
 	stale := slices.ContainsFunc(chosen, func(c copies.Copy) bool { return p.now.Sub(c.Taken) > recentBackup })
@@ -97,13 +113,37 @@ func (t *term) planVolume(ctx context.Context, view *store.View, p *setPlan, vol
 		return nil
 	}
 	if err != nil && refresh && p.request.DryRun {
-		p.Volumes = append(p.Volumes, control.RestoredVolume{Volume: name, Source: view.VolumeName(source).Shown()})
+		p.Volumes = append(p.Volumes, control.RestoredVolume{Volume: name, Source: view.VolumeName(source).Shown(), Masked: p.masks})
 		return checkIdle(view, volume)
 	}
 	for _, c := range chosen {
 		err = cmp.Or(err, t.planCopy(ctx, view, p, volume, c, ""))
 	}
 	return err
+}
+
+// planMask decides whether a source volume is masked. It returns the reason if the volume has to be skipped.
+func (t *term) planMask(ctx context.Context, view *store.View, p *setPlan, volume swarm.VolumeID) (reason string, _ error) {
+	name := view.VolumeName(volume)
+	s, err := t.target(ctx, view, volume)
+	if errors.Is(err, errUnconfigured) {
+		if !p.request.DryRun && len(p.lists[volume].OfKind(copies.Backup)) == 0 {
+			return name.Shown() + " has no backups", nil
+		}
+		if s, err = t.requestedTarget(ctx, view, volume); err != nil {
+			return name.Shown() + " has no mask, because no service uses it", nil
+		}
+	} else if err != nil {
+		return "", err
+	}
+	receiver := seeding.Previews
+	if source, _ := view.Source(p.data.record.Source); p.data.record.Preview == nil {
+		receiver = cmp.Or(source.EnvironmentName(), seeding.Production)
+	}
+	if p.masks = s.policy.Mask != nil; !p.masks && !seeding.Permits(view.Grants(), s.service, receiver, false) {
+		return seeding.Refusal(name, s.service, receiver, false), nil
+	}
+	return "", nil
 }
 
 // skipError explains why a restore of a stack leaves a volume as it is.
@@ -144,7 +184,8 @@ func (p *setPlan) choose(view *store.View, l layout, source swarm.VolumeID, list
 		}
 	}
 	for _, slot := range slots {
-		c, err := chooser{view, control.RestoreRequest{Volume: l.id, From: source, AnyCopy: source == l.id || !list.Intact()}, list}.copyFor(slot)
+		anyCopy := (source == l.id || !list.Intact()) && !p.request.Mask
+		c, err := chooser{view, control.RestoreRequest{Volume: l.id, From: source, AnyCopy: anyCopy}, list}.copyFor(slot)
 		switch {
 		case err != nil && len(list.OfSlots(slot)) == 0 && slot != "": // that replica has never had data
 		case isNone(err):
@@ -195,7 +236,7 @@ func replacedCopies(view *store.View, restores []swarm.Restore, volume swarm.Vol
 // planCopy adds the restores of one copy to a plan: one for each node whose replicas get its data.
 func (t *term) planCopy(ctx context.Context, view *store.View, p *setPlan, volume swarm.VolumeID, c copies.Copy, slots swarm.SlotSet) error {
 	request := control.RestoreRequest{
-		Volume: volume, From: c.Volume, Copy: c.ID, CopyNode: c.Node, Slots: slots,
+		Volume: volume, From: c.Volume, Copy: c.ID, CopyNode: c.Node, Slots: slots, Mask: p.masks,
 		SkipVerify: p.request.SkipVerify, SkipPreStart: p.request.SkipPreStart, AllowPreview: p.request.AllowPreview,
 	}
 	job, err := t.planFrom(ctx, view, request, p.lists[c.Volume])
@@ -219,7 +260,7 @@ func (t *term) planCopy(ctx context.Context, view *store.View, p *setPlan, volum
 	p.Volumes = append(p.Volumes, control.RestoredVolume{
 		Volume: view.VolumeName(volume).Shown(), Replicas: string(job.Slots), Node: hostname(view, job.To),
 		Source: view.VolumeName(c.Volume).Shown(), Copy: c.ID, Kind: string(c.Kind), Taken: &c.Taken,
-		New: len(copiesOf(view, volume).OfKind(copies.Live)) == 0,
+		Masked: p.masks, New: len(copiesOf(view, volume).OfKind(copies.Live)) == 0,
 	})
 	for _, step := range next {
 		if err := t.planCopy(ctx, view, p, volume, c, step.slots); err != nil {
@@ -271,7 +312,8 @@ func (p *setPlan) addNotes(view *store.View) {
 		return
 	}
 	for _, v := range view.VolumesOwnedBy(p.request.From) {
-		used := slices.ContainsFunc(p.chosen, func(c copies.Copy) bool { return c.Volume == v.ID })
+		_, planned := p.lists[v.ID]
+		used := p.request.Mask && planned || slices.ContainsFunc(p.chosen, func(c copies.Copy) bool { return c.Volume == v.ID })
 		if v.Current() && v.Mount == nil && v.Orphan.IsZero() && !used {
 			p.data.skip(view.VolumeName(v.ID).Shown(), fmt.Sprintf("stack %s has no volume with that name", p.request.Stack))
 		}

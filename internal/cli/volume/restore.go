@@ -33,6 +33,7 @@ type restoreRequest struct {
 	SkipVerify   bool   `json:"skip_verify,omitempty"`
 	SkipPreStart bool   `json:"skip_pre_start,omitempty"`
 	AllowPreview bool   `json:"allow_preview,omitempty"`
+	Mask         bool   `json:"mask,omitempty"`
 }
 
 const skipPreStartUsage = "do not run pre_start on the restored data, for example to get back from a bad migration"
@@ -54,7 +55,8 @@ func restoreCommand(a *cli.App) *cobra.Command {
 			"The restore continues even if you interrupt the command, except during an upload.\n\n" +
 			"With a stack, all of its volumes are restored together or not at all, and the command returns when the stack is\n" +
 			"healthy. COPY is then the ID of a backup of the whole stack, or of a restore to undo. --from copies another stack\n" +
-			"or environment; if that has no backup from the last day, its current data is copied while it keeps running.\n\n" +
+			"or environment; if that has no backup from the last day, its current data is copied while it keeps running.\n" +
+			"With --mask, volumes that have no mask are skipped, unless an unmasked-data grant releases them.\n\n" +
 			"The services that depend on the data restart, after their pre_start steps and the one-shot services that they\n" +
 			"await have run on it. If one of those fails, so does the command.\n\n" +
 			"If replicas have their own data, each gets its own copy, one after the other while the command runs. If\n" +
@@ -65,7 +67,7 @@ func restoreCommand(a *cli.App) *cobra.Command {
 			"name one.",
 		Example: "  gitswarm volume restore shop/data --dry-run\n  gitswarm volume restore shop/data\n" +
 			"  gitswarm volume restore shop/data 20261221-031500 --node w2\n  gitswarm volume restore shop/data standby\n" +
-			"  gitswarm volume restore shop/data --file shop.sql\n  gitswarm volume restore shop\n  gitswarm volume restore staging --from shop",
+			"  gitswarm volume restore shop/data --file shop.sql\n  gitswarm volume restore shop\n  gitswarm volume restore staging --from shop --mask",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 2 {
 				if request.Backup != "" || file != "" {
@@ -91,11 +93,13 @@ func restoreCommand(a *cli.App) *cobra.Command {
 	flags.BoolVar(&request.SkipVerify, "skip-verify", false, "switch to the restored data without starting the service on it first")
 	flags.BoolVar(&request.SkipPreStart, "skip-pre-start", false, skipPreStartUsage)
 	flags.BoolVar(&request.AllowPreview, "allow-preview", false, "with --from: allow restoring into a pull request preview")
+	flags.BoolVar(&request.Mask, "mask", false, "with --from: pass the backup through the mask of its x-gitswarm.backup")
 	flags.BoolVar(&dryRun, "dry-run", false, "only show which copy would be restored, and any newer ones")
 	flags.BoolVar(&cancel, "cancel", false, "cancel the restore that is in progress")
 	cmd.MarkFlagsMutuallyExclusive("cancel", "dry-run", "file")
 	cmd.MarkFlagsMutuallyExclusive("file", "backup")
 	cmd.MarkFlagsMutuallyExclusive("file", "from")
+	cmd.MarkFlagsMutuallyExclusive("file", "mask")
 	return orWholeStack(a, a.ListFlags(cmd))
 }
 

@@ -28,6 +28,7 @@ type stackRestoreRequest struct {
 	SkipVerify   bool   `json:"skip_verify,omitempty"`
 	SkipPreStart bool   `json:"skip_pre_start,omitempty"`
 	AllowPreview bool   `json:"allow_preview,omitempty"`
+	Mask         bool   `json:"mask,omitempty"`
 	DryRun       bool   `json:"dry_run,omitempty"`
 }
 
@@ -37,6 +38,9 @@ func orWholeStack(a *cli.App, cmd *cobra.Command) *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		text := func(flag string) string { value, _ := cmd.Flags().GetString(flag); return value } // undo lacks most flags
 		isSet := func(flag string) bool { value, _ := cmd.Flags().GetBool(flag); return value }
+		if isSet("mask") && text("from") == "" {
+			return errors.New("--mask is for another environment's data; name it with --from")
+		}
 		stack, err := wholeStack(cmd.Context(), a, args[0])
 		if err != nil {
 			return err
@@ -51,7 +55,7 @@ func orWholeStack(a *cli.App, cmd *cobra.Command) *cobra.Command {
 			}
 		}
 		request := stackRestoreRequest{
-			Stack: stack, From: from, ID: text("backup"), DryRun: isSet("dry-run"),
+			Stack: stack, From: from, ID: text("backup"), DryRun: isSet("dry-run"), Mask: isSet("mask"),
 			SkipVerify: isSet("skip-verify"), SkipPreStart: isSet("skip-pre-start"), AllowPreview: isSet("allow-preview"),
 		}
 		if len(args) > 1 && request.ID != "" {
@@ -215,12 +219,13 @@ func backUpSource(ctx context.Context, a *cli.App, client *cli.Client, plan cont
 
 func showStackPlan(w io.Writer, verb string, plan control.StackRestore, now time.Time) {
 	for _, v := range plan.Volumes {
+		name := v.Volume + ofReplicas(v.Replicas) + cli.Pick(v.Masked, " (masked)", "")
 		if plan.NeedsBackup {
-			fmt.Fprintf(w, "%s %s from the current data of %s, which keeps running\n", verb, v.Volume+ofReplicas(v.Replicas), v.Source)
+			fmt.Fprintf(w, "%s %s from the current data of %s, which keeps running\n", verb, name, v.Source)
 			continue
 		}
 		from := copies.Copy{ID: v.Copy, Kind: copies.Kind(v.Kind)}.Describe() + cli.Pick(v.Source != v.Volume, " of "+v.Source, "")
-		fmt.Fprintf(w, "%s %s on %s from %s, taken %s\n", verb, v.Volume+ofReplicas(v.Replicas), v.Node, from, cli.Ago(now, *v.Taken))
+		fmt.Fprintf(w, "%s %s on %s from %s, taken %s\n", verb, name, v.Node, from, cli.Ago(now, *v.Taken))
 	}
 	showSkipped(w, plan.Skipped)
 	for _, note := range plan.Notes {
