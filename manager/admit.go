@@ -41,6 +41,7 @@ type proposal struct {
 	revision swarm.Revision
 	rules    []*rulefile.Set // custom policy rules
 	deploy   *swarm.DeployRules
+	refresh  swarm.Refresh
 	siblings siblings
 	kept     int                      // stacks that the source has afterwards
 	unread   []swarm.StackName        // new stacks that cannot be loaded

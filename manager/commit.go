@@ -13,6 +13,7 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/gitsync/signature"
 	"github.com/gitswarm/gitswarm/internal/changelog"
+	"github.com/gitswarm/gitswarm/internal/seeding"
 	"github.com/gitswarm/gitswarm/manager/internal/builds"
 	"github.com/gitswarm/gitswarm/manager/internal/variables"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -96,7 +97,7 @@ func (c *candidate) onlyInPlan() bool {
 func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Source, from *gitsync.Commit, discovered gitsync.Discovered, superseded planSet) (*commit, error) {
 	found := discovered.Stacks
 	c := &commit{
-		proposal: proposal{view: view, source: source, revision: from.Revision, kept: len(found), deploy: discovered.Deploy},
+		proposal: proposal{view: view, source: source, revision: from.Revision, kept: len(found), deploy: discovered.Deploy, refresh: discovered.Refresh},
 		parents:  from.Parents, cache: newSourceCache(from.Tree),
 	}
 	if source.Environment == "" && a.store.Speaks(swarm.VariablesLevel) {
@@ -207,6 +208,9 @@ func (a *accepter) find(source swarm.Source, from *gitsync.Commit) (gitsync.Disc
 	}
 	if found.Deploy != nil && !a.store.Speaks(swarm.BuildLevel) {
 		err = errors.New("a manager runs an older version that does not support windows: and after:; run `gitswarm cluster upgrade`")
+	}
+	if found.Refresh.From != "" && !a.store.Speaks(seeding.Level) {
+		err = errors.New("a manager runs an older version that does not support data:; run `gitswarm cluster upgrade`")
 	}
 	if err != nil {
 		err = fmt.Errorf("find stacks in %s: %w", from.Revision.Short(), err)

@@ -63,7 +63,7 @@ func (p *planner) plan(ctx context.Context) (result control.PlanResult, err erro
 	if err != nil {
 		return result, fmt.Errorf("find stacks: %w", err)
 	}
-	result.Environment = discovered.Environment
+	result.Environment, result.Refresh = discovered.Environment, refreshChange(p.source.Status.Refresh, discovered.Refresh)
 
 	declared, err := p.networks(ctx, commit, &result)
 	if err != nil {
@@ -97,6 +97,18 @@ func (p *planner) plan(ctx context.Context) (result control.PlanResult, err erro
 	p.planHolds(discovered.Deploy, result.Stacks)
 	slices.SortFunc(result.Stacks, func(a, b control.StackPlan) int { return cmp.Compare(a.Name, b.Name) })
 	return result, nil
+}
+
+// refreshChange describes a change of the environment's data key, or returns "".
+func refreshChange(old, next swarm.Refresh) string {
+	switch {
+	case next == old:
+		return ""
+	case next.From == "":
+		return "the environment's data is no longer replaced with that of " + old.From
+	}
+	return fmt.Sprintf("the environment's data is REPLACED with the backups of %s on the schedule %q (%s), as far as grants allow",
+		next.From, next.Schedule, cmp.Or(next.TimeZone, "UTC"))
 }
 
 // proposal returns what the planned commit would propose. The base rules are those that count now.

@@ -28,7 +28,7 @@ func scope(source swarm.Source, revision swarm.Revision) string {
 func (c *commit) status(source swarm.Source, seen, now time.Time) swarm.SourceStatus {
 	status := source.Status
 	status.Head, status.Removed = c.revision, recent(source.Status.Removed, now)
-	status.PassedOver, status.Rules = c.passedOver, c.deploy
+	status.PassedOver, status.Rules, status.Refresh = c.passedOver, c.deploy, c.refresh
 	status.Environment = c.inferred
 	status.Overtaken = c.overtaken(source.Status)
 	status.Refused, status.RefusedReason = without(status.Refused, c.revision), ""

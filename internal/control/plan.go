@@ -26,6 +26,7 @@ type PlanResult struct {
 	Stacks   []StackPlan    // sorted by name
 	Networks []NetworkPlan  // shared networks that gitswarm.yaml changes
 	Rules    string         // changes to the repository's policy rules; empty if none
+	Refresh  string         // change of the environment's scheduled refresh; empty if none
 
 	Environment string
 }
@@ -75,6 +76,7 @@ type Plan struct {
 
 	Networks []PlannedNetwork `json:"networks,omitempty" doc:"networks changed by gitswarm.yaml"`
 	Rules    string           `json:"rules,omitempty" doc:"changes to policy rules, which take effect once they are on the source's branch"`
+	Refresh  string           `json:"refresh,omitempty" doc:"change of the environment's scheduled data refresh"`
 
 	Against   string           `json:"against,omitempty" doc:"revision that the commit was merged into for planning"`
 	Merged    bool             `json:"merged,omitempty" doc:"against already contains the commit, so there is nothing to merge"`
@@ -132,6 +134,9 @@ func PlanOf(result PlanResult, of []swarm.Node) Plan {
 		}
 		plan.Changes += len(view.Steps)
 		plan.Stacks = append(plan.Stacks, view)
+	}
+	if plan.Refresh = result.Refresh; plan.Refresh != "" {
+		plan.Changes++
 	}
 	for _, network := range result.Networks {
 		plan.Networks = append(plan.Networks, PlannedNetwork{ID: string(network.ID), Verb: network.Verb, Why: network.Why, Refused: network.Refused})

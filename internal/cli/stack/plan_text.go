@@ -48,6 +48,9 @@ func WritePlan(a *cli.App, plan control.Plan) {
 	if plan.Rules != "" {
 		fmt.Fprintf(a.Stdout, "\n%s\n  this change %s; the new rules apply after it is merged into the deployed branch\n", a.Paint.Bold("stack policies"), plan.Rules)
 	}
+	if plan.Refresh != "" {
+		fmt.Fprintf(a.Stdout, "\n%s\n  %s\n", a.Paint.Bold("scheduled refresh"), plan.Refresh)
+	}
 	if len(plan.Conflicts) > 0 {
 		fmt.Fprintf(a.Stdout, "\n%s\n", a.Paint.Bold("conflicts"))
 		writeFindings(a.Stdout, a.Paint, plan.Conflicts)

@@ -30,6 +30,9 @@ func Plan(plan control.Plan) string {
 	if plan.Rules != "" {
 		sections = append(sections, "Policy rule changes take effect after they are merged into the source's branch: "+inlineCode(plan.Rules)+"\n")
 	}
+	if plan.Refresh != "" {
+		sections = append(sections, "**Scheduled refresh:** "+inlineCode(plan.Refresh)+"\n")
+	}
 	for _, stack := range plan.Stacks {
 		stack.Findings = slices.DeleteFunc(slices.Clone(stack.Findings), func(f status.Finding) bool { return f.Class == string(swarm.Audited) })
 		sections = append(sections, section(stack))
@@ -71,6 +74,9 @@ func summary(plan control.Plan) string {
 	text := subject + " changes nothing."
 	if plan.Changes > 0 {
 		text = fmt.Sprintf("%s makes **%s** in %s.", subject, prose.Plural(plan.Changes, "change"), prose.Plural(changed, "stack"))
+	}
+	if changed == 0 && plan.Refresh != "" {
+		text = fmt.Sprintf("%s makes **%s**.", subject, prose.Plural(plan.Changes, "change"))
 	}
 	if blocked > 0 {
 		text += fmt.Sprintf(" **%s cannot be rolled out.**", prose.Plural(blocked, "stack"))
