@@ -290,7 +290,7 @@ func lifecycleKeys() []Row {
 		honoured("services.*.x-gitswarm.backup.verify.every", "daily, weekly, monthly or a duration such as 12h; default: weekly"),
 		honoured("services.*.x-gitswarm.backup.verify.query", "runs against the restored database, and fails the drill on an error, no rows, false or 0; requires type"),
 		honoured("services.*.x-gitswarm.backup.verify.command", "runs in the scratch copy's container, and fails the drill unless it exits with 0"),
-		honoured("services.*.x-gitswarm.backup.mask", "removes what other environments must not see from a copy of a backup: the path of a file, such as mask.sql, or a mapping; see [Previews](../guides/previews.md)"),
+		honoured("services.*.x-gitswarm.backup.mask", "removes what other environments must not see from a copy of a backup: the path of a file, such as mask.sql, or a mapping; see [Previews with data](../guides/previews.md#start-with-productions-data)"),
 		honoured("services.*.x-gitswarm.backup.mask.file", "a text file of up to 256 KiB, relative to the stack's directory; the standard input of mask.command, or else of the client of type"),
 		honoured("services.*.x-gitswarm.backup.mask.command", "runs in the copy's container, without a network; unless it exits with 0, the copy is discarded"),
 		honoured("services.*.x-gitswarm.backup.volume", "the volume to back up, if the service writes to several"),
