@@ -5,12 +5,14 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gitswarm/gitswarm/internal/seeding"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // hostName is claims.HostName, the grant that lets a stack share a domain with other stacks.
 const hostName = "host-name"
+
+// The rules of package seeding, which release a stack's data.
+const maskedData, unmaskedData = "masked-data", "unmasked-data"
 
 // Remedy returns the end of a refusal's text: how to add the grant that lifts it.
 func Remedy(grant swarm.Grant) string {
@@ -19,7 +21,7 @@ func Remedy(grant swarm.Grant) string {
 
 // CheckGrant rejects a grant that can never match.
 func CheckGrant(grant swarm.Grant) error {
-	rules := []string{DockerAPI, hostName, swarm.GrantKVRead, swarm.GrantKVWrite, seeding.MaskedData, seeding.UnmaskedData}
+	rules := []string{DockerAPI, hostName, swarm.GrantKVRead, swarm.GrantKVWrite, maskedData, unmaskedData}
 	for _, rule := range Builtin() {
 		rules = append(rules, rule.Name)
 	}
@@ -31,8 +33,8 @@ func CheckGrant(grant swarm.Grant) error {
 		return fmt.Errorf("invalid stack name %q: names are lower case, and wildcards are not supported; add one grant per stack", grant.Stack)
 	case (grant.Rule == swarm.GrantKVRead || grant.Rule == swarm.GrantKVWrite) && !isStackName(grant.Value):
 		return fmt.Errorf("%s needs the name of the stack whose keys to share, for example `gitswarm policy grant %s %[1]s config`", grant.Rule, grant.Stack)
-	case (grant.Rule == seeding.MaskedData || grant.Rule == seeding.UnmaskedData) && !isStackName(grant.Value):
-		grant.Value = seeding.Previews
+	case (grant.Rule == maskedData || grant.Rule == unmaskedData) && !isStackName(grant.Value):
+		grant.Value = "previews"
 		return fmt.Errorf("%s needs a receiver, which is previews or the name of an environment, for example `%s`", grant.Rule, grant.Command())
 	case strings.ContainsAny(grant.Service, "*?/, "):
 		return fmt.Errorf("invalid service name %q: add one grant per service, or omit the service to allow all services", grant.Service)
