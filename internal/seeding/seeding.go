@@ -37,7 +37,7 @@ const Production = "production"
 func Permits(grants []swarm.Grant, service swarm.ServiceID, receiver string, masked bool) bool {
 	return slices.ContainsFunc(grants, func(g swarm.Grant) bool {
 		covers := g.Stack == service.Stack() && (g.Service == "" || g.Service == service.Name())
-		return covers && (g.Rule == UnmaskedData || g.Rule == MaskedData && masked) && (g.Value == "" || g.Value == receiver)
+		return covers && (g.Rule == UnmaskedData || g.Rule == MaskedData && masked) && g.Value == receiver
 	})
 }
 
