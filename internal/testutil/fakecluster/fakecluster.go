@@ -16,6 +16,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/control/backend"
+	"github.com/gitswarm/gitswarm/internal/previewenv"
 	"github.com/gitswarm/gitswarm/internal/util/codec"
 	"github.com/gitswarm/gitswarm/manager/api"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -56,6 +57,7 @@ type state struct {
 	endpoints []swarm.Endpoint
 	volumes   []swarm.KeptVolume
 	builds    []swarm.Build
+	previews  []previewenv.Record // newest first
 	changes   []*changelog.Change // oldest first
 }
 
