@@ -85,6 +85,9 @@ func (p *planner) plan(ctx context.Context) (result control.PlanResult, err erro
 	p.recordMergeInputs(&result, change.candidates)
 	planResumptions(change)
 	p.planned = plannedContents(change)
+	if result.PreviewData, err = p.previewDataChange(ctx, commit); err != nil {
+		return result, fmt.Errorf("plan the data of previews: %w", err)
+	}
 	for _, c := range change.candidates {
 		c.addFindings(policy.AsWarnings(c.future, c.problem))
 		c.addFindings(p.ambiguousNames(ctx, c))

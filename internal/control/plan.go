@@ -28,6 +28,8 @@ type PlanResult struct {
 	Rules    string         // changes to the repository's policy rules; empty if none
 	Refresh  string         // change of the environment's scheduled refresh; empty if none
 
+	PreviewData []string // what a change of previews.data means; empty if there is none
+
 	Environment string
 }
 
@@ -77,6 +79,8 @@ type Plan struct {
 	Networks []PlannedNetwork `json:"networks,omitempty" doc:"networks changed by gitswarm.yaml"`
 	Rules    string           `json:"rules,omitempty" doc:"changes to policy rules, which take effect once they are on the source's branch"`
 	Refresh  string           `json:"refresh,omitempty" doc:"change of the environment's scheduled data refresh"`
+
+	PreviewData []string `json:"previewData,omitempty" doc:"if previews.data changes: which data previews get, and which grants or masks are missing"`
 
 	Against   string           `json:"against,omitempty" doc:"revision that the commit was merged into for planning"`
 	Merged    bool             `json:"merged,omitempty" doc:"against already contains the commit, so there is nothing to merge"`
@@ -136,6 +140,9 @@ func PlanOf(result PlanResult, of []swarm.Node) Plan {
 		plan.Stacks = append(plan.Stacks, view)
 	}
 	if plan.Refresh = result.Refresh; plan.Refresh != "" {
+		plan.Changes++
+	}
+	if plan.PreviewData = result.PreviewData; len(plan.PreviewData) > 0 {
 		plan.Changes++
 	}
 	for _, network := range result.Networks {

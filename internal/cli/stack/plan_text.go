@@ -51,6 +51,9 @@ func WritePlan(a *cli.App, plan control.Plan) {
 	if plan.Refresh != "" {
 		fmt.Fprintf(a.Stdout, "\n%s\n  %s\n", a.Paint.Bold("scheduled refresh"), plan.Refresh)
 	}
+	if len(plan.PreviewData) > 0 {
+		fmt.Fprintf(a.Stdout, "\n%s\n  %s\n", a.Paint.Bold("preview data"), strings.Join(plan.PreviewData, "\n  "))
+	}
 	if len(plan.Conflicts) > 0 {
 		fmt.Fprintf(a.Stdout, "\n%s\n", a.Paint.Bold("conflicts"))
 		writeFindings(a.Stdout, a.Paint, plan.Conflicts)

@@ -33,6 +33,9 @@ func Plan(plan control.Plan) string {
 	if plan.Refresh != "" {
 		sections = append(sections, "**Scheduled refresh:** "+inlineCode(plan.Refresh)+"\n")
 	}
+	if len(plan.PreviewData) > 0 {
+		sections = append(sections, "**Preview data**\n\n"+codeBlock("", plan.PreviewData))
+	}
 	for _, stack := range plan.Stacks {
 		stack.Findings = slices.DeleteFunc(slices.Clone(stack.Findings), func(f status.Finding) bool { return f.Class == string(swarm.Audited) })
 		sections = append(sections, section(stack))
@@ -75,7 +78,7 @@ func summary(plan control.Plan) string {
 	if plan.Changes > 0 {
 		text = fmt.Sprintf("%s makes **%s** in %s.", subject, prose.Plural(plan.Changes, "change"), prose.Plural(changed, "stack"))
 	}
-	if changed == 0 && plan.Refresh != "" {
+	if changed == 0 && (plan.Refresh != "" || len(plan.PreviewData) > 0) {
 		text = fmt.Sprintf("%s makes **%s**.", subject, prose.Plural(plan.Changes, "change"))
 	}
 	if blocked > 0 {

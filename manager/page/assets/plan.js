@@ -56,6 +56,7 @@ function PlanResult({ params }) {
   return html`
     <p role="status"><code>${shortRevision(plan.revision)}</code> ${plan.changes ? `makes ${plan.changes} ${plan.changes === 1 ? "change" : "changes"}` : "makes no changes"}</p>
     ${plan.rules && html`<p>Policy: this commit ${plan.rules}</p>`}
+    ${plan.previewData?.map((line) => html`<p>Preview data: ${line}</p>`)}
     ${plan.networks?.map((network) => html`<p>${network.refused ? `refused: ${network.refused}` : `${network.verb} network ${network.id} ${network.why ?? ""}`}</p>`)}
     ${stacks.map((stack) => html`<section class="planned" key=${stack.name} aria-label=${stack.name}>
       <h2>${stack.name}</h2>
