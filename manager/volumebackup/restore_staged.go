@@ -115,6 +115,12 @@ func (t *term) measureSpace(ctx context.Context, job *restoreJob) (need, free in
 		return 0, 0, nil
 	}
 	size, free, err := meter.MeasureVolume(ctx, job.To, job.Volume)
+	if preparesSeed(job.Restore) { // it may take only half of the free space, and must never fill production's disk
+		if home := volumeNode(t.Store.View(), job.Volume); home != job.To && nodeReady(t.Store.View(), home) {
+			size, _, _ = meter.MeasureVolume(ctx, home, job.Volume) // without it, the backup's size has to do
+		}
+		return 2*max(job.backup.Size, size) + minFreeSpace, free, err
+	}
 	if job.Staging.Automatic { // it can afford to be cautious
 		need = max(job.backup.Size, size)
 	} else {

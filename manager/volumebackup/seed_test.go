@@ -238,8 +238,14 @@ func TestNewLeaderPreparesAnInterruptedSeedAgain(t *testing.T) {
 
 func TestPreviewWithoutRoomSaysSoAndRecovers(t *testing.T) {
 	inSeedable(t, masked(dumps()), seeding.MaskedData, func(c seedable) {
+		c.nodes.free.Store(minFreeSpace)
 		c.open("pr-1", "git")
+		c.wantData("pr-1", previewenv.LoadFailed, "free some space", "")
+		c.want("containers", c.targetsOf("start"), "")
+		c.nodes.free.Store(1 << 30)
+		c.advance(seedRetryDelay)
 		c.wantData("pr-1", previewenv.Seeded, "", "masked 1")
+
 		c.set("n2", "")
 		c.nodes.free.Store(1999)
 		c.open("pr-2", "git")
