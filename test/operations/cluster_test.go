@@ -33,6 +33,10 @@ type cluster interface {
 	// stops returns the members of quorum groups that have stopped serving since the last call, each
 	// with the containers that served at that moment.
 	stops() []event
+	// previewStarts returns the containers with data that previews have started since the last call, and
+	// maskings the masks that have run.
+	previewStarts() []container
+	maskings() []masking
 	// registry returns the host of the registry, and push makes a tag in it refer to a version.
 	registry() string
 	push(image, tag, version string)
@@ -95,13 +99,14 @@ type container struct {
 	secret     string // the content of the secret api_key
 	privileged bool
 	oneOff     bool
+	rejected   bool              // it has exited at once because of a migration
 	networks   []string          // only in the simulation
 	mounts     map[string]string // likewise: where the test reaches each mount
 
 	volume string // what is mounted at /data: STACK/NAME, or a path on the host
 	dir    string // where the test reaches it
 	inode  uint64
-	found  []string // the rows that a member had at its start; set only in events
+	found  []string // the rows that a member or a preview had at its start; set only in events
 
 	source string // where the test reaches /src, if the container has a working tree there
 }
@@ -164,7 +169,9 @@ func (c container) rows() []string {
 func (c container) readRows() (names []string, err error) {
 	entries, err := os.ReadDir(c.dir)
 	for _, entry := range entries {
-		names = append(names, entry.Name())
+		if entry.Name() != schemaFile {
+			names = append(names, entry.Name())
+		}
 	}
 	return names, err
 }
@@ -187,11 +194,13 @@ type event struct {
 	others []container
 }
 
-// eventLog implements cluster.starts and cluster.stops.
+// eventLog implements the methods of cluster that report events.
 type eventLog struct {
 	mu               sync.Mutex
 	seen             map[string]bool
 	started, stopped []event
+	inPreviews       []container
+	masks            []masking
 }
 
 func (l *eventLog) recordStarts(running []container) {
@@ -203,8 +212,12 @@ func (l *eventLog) recordStarts(running []container) {
 	for i, c := range running {
 		if !l.seen[c.id] {
 			l.seen[c.id] = true
-			if c.isMember() {
+			inPreview := c.preview() != "" && c.dir != ""
+			if c.isMember() || inPreview {
 				c.found = c.rows()
+			}
+			if inPreview {
+				l.inPreviews = append(l.inPreviews, c)
 			}
 			l.started = append(l.started, event{c, slices.Concat(running[:i], running[i+1:])})
 		}
@@ -217,10 +230,25 @@ func (l *eventLog) recordStop(c container, serving []container) {
 	l.stopped = append(l.stopped, event{c, serving})
 }
 
-func (l *eventLog) starts() []event { return l.take(&l.started) }
-func (l *eventLog) stops() []event  { return l.take(&l.stopped) }
+func (l *eventLog) recordRejection(c container) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	c.found, c.rejected = c.rows(), true
+	l.inPreviews = append(l.inPreviews, c)
+}
 
-func (l *eventLog) take(list *[]event) []event {
+func (l *eventLog) recordMasking(m masking) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.masks = append(l.masks, m)
+}
+
+func (l *eventLog) starts() []event            { return l.take(&l.started) }
+func (l *eventLog) stops() []event             { return l.take(&l.stopped) }
+func (l *eventLog) previewStarts() []container { return l.take(&l.inPreviews) }
+func (l *eventLog) maskings() []masking        { return l.take(&l.masks) }
+
+func (l *eventLog) take[T any](list *[]T) []T {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	taken := *list

@@ -207,6 +207,8 @@ func (w *world) expand(c *command) (args []string) {
 			word = w.data.lastStackState(args[len(args)-1], func(s stackState) bool { return !s.replaced }).id
 		case word == "FILE":
 			word = filepath.Join(w.dir, "download")
+		case word == "SEED":
+			word = w.seedOf(args[len(args)-1])
 		case word == "ASIDE":
 			word = w.oldestAside(w.data.onDisk(args[len(args)-1]))
 		case word == "BACKUP":

@@ -41,6 +41,9 @@ func (w *world) render(r repository) map[string]string {
 			if s.has("files") {
 				files[name+"/"+serviceName+"-files/.level"] = s["level"]
 			}
+			if s.has("mask") {
+				files[name+"/"+serviceName+".mask"] = s["mask"]
+			}
 			if s.has("encrypted") {
 				files[name+"/secret.env"] = w.encryptedFile()
 			}
@@ -67,7 +70,7 @@ func (w *world) render(r repository) map[string]string {
 		files["gitswarm.yaml"] += forgeSetting
 	}
 	if w.previews != nil {
-		files["gitswarm.yaml"] += previewSetting
+		files["gitswarm.yaml"] += previewSetting(r)
 	}
 	if r.readme != "" {
 		files["README.md"] = r.readme
@@ -214,6 +217,7 @@ func serviceKeys(stackName, name string, s service, top map[string]object) objec
 	if s.canHaveStandby() && s.has("failover") {
 		own["failover"] = object{"max_data_loss": "5m"}
 	}
+	seedKeys(name, s, keys)
 	return keys
 }
 

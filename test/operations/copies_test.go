@@ -281,7 +281,9 @@ func (w *world) readDisk(node string) (found []storedCopy) {
 		add(inPlace, dir, "", dir)
 	}
 	for _, dir := range parentsOf(root, ".aside/*/*/*/_data") {
-		add(aside, strings.TrimPrefix(path.Dir(dir), ".aside/"), path.Base(dir), dir)
+		if !isSeed(path.Base(dir)) { // no command may choose one
+			add(aside, strings.TrimPrefix(path.Dir(dir), ".aside/"), path.Base(dir), dir)
+		}
 	}
 	for _, dir := range parentsOf(root, ".standby/*/state.json") {
 		volume, _ := url.PathUnescape(path.Base(dir))
@@ -311,7 +313,7 @@ func parentsOf(root fs.FS, pattern string) []string {
 
 func rowsIn(root fs.FS, dir string) (rows []string) {
 	fs.WalkDir(root, dir, func(_ string, entry fs.DirEntry, err error) error {
-		if err == nil && isRow(entry.Name()) {
+		if err == nil && (isRow(entry.Name()) || isSeedRow(entry.Name())) {
 			rows = append(rows, entry.Name())
 		}
 		return nil
@@ -348,7 +350,7 @@ func rowsInArchive(compressed io.Reader) (rows []string, err error) {
 		} else if err != nil {
 			return nil, err
 		}
-		if name := path.Base(header.Name); isRow(name) {
+		if name := path.Base(header.Name); isRow(name) || isSeedRow(name) {
 			rows = append(rows, name)
 		}
 	}

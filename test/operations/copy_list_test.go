@@ -70,7 +70,7 @@ func (w *world) listDifference(files string) string {
 	})
 	listed = slices.DeleteFunc(listed, func(entry status.VolumeCopy) bool {
 		ofAny := slotOf(files) == 0 && entry.Replicas == ""
-		return !entry.Reachable || !ofAny && !swarm.SlotSet(entry.Replicas).Has(replicaOf(files))
+		return !entry.Reachable || entry.Kind == "seed" || !ofAny && !swarm.SlotSet(entry.Replicas).Has(replicaOf(files))
 	})
 	known := w.reachable(w.data.copies[files])
 	for _, c := range known.withRows() {

@@ -56,7 +56,7 @@ func TestEveryCommandIsGeneratedOrExcluded(t *testing.T) {
 		classified = append(classified, list(names)...)
 	}
 	var generated []string
-	for _, op := range slices.Concat(operations, offsiteOperations, previewOperations, copyOperations, bucketOperations) {
+	for _, op := range slices.Concat(operations, offsiteOperations, previewOperations, seedOperations, copyOperations, bucketOperations) {
 		for _, args := range op.commands() {
 			name, _ := splitCommand(args)
 			if name != "backup download" { // it changes nothing, and provides the file for a restore

@@ -15,9 +15,8 @@ import (
 
 // followUps update the model as soon as a command returns, whatever its exit code.
 var followUps = map[string]func(*world, *command){
-	"policy grant":  func(w *world, c *command) { w.grants[c.stack()] = w.grants[c.stack()] || c.exit == 0 },
-	"policy revoke": func(w *world, c *command) { w.grants[c.stack()] = w.grants[c.stack()] && c.exit != 0 },
-	"var set":       storeVariables, "var import": storeVariables, "var rm": storeVariables, "var revert": storeVariables,
+	"policy grant": (*world).noteGrant, "policy revoke": (*world).noteGrant,
+	"var set": storeVariables, "var import": storeVariables, "var rm": storeVariables, "var revert": storeVariables,
 	"rollback": storeVariables, "down": storeVariables,
 	"secret rm":  func(w *world, c *command) { w.noSecret = w.noSecret || c.exit == 0 },
 	"secret set": func(w *world, c *command) { w.noSecret = w.noSecret && c.exit != 0 },

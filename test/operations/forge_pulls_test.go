@@ -14,21 +14,25 @@ type forgePull struct {
 	number              int
 	head                string
 	open, merged, draft bool
+	fork                bool
 	skipped             bool // it has the label skip
 }
 
 // qualifies reports whether the pull request should get an automatic preview.
-func (p forgePull) qualifies() bool { return p.open && !p.draft && !p.skipped }
+func (p forgePull) qualifies() bool { return p.open && !p.draft && !p.skipped && !p.fork }
+
+func (p forgePull) branch() string { return fmt.Sprint("topic-", p.number) }
 
 func (p forgePull) MarshalJSON() ([]byte, error) {
 	repo, labels := object{"id": 1}, []object{}
+	from := map[bool]object{false: repo, true: {"id": 2}}[p.fork]
 	if p.skipped {
 		labels = append(labels, object{"name": "skip"})
 	}
 	return json.Marshal(object{
 		"number": p.number, "state": map[bool]string{true: "open", false: "closed"}[p.open], "merged": p.merged,
 		"draft": p.draft, "labels": labels, "user": object{"login": "example"},
-		"head": object{"ref": fmt.Sprint("topic-", p.number), "sha": p.head, "repo": repo},
+		"head": object{"ref": p.branch(), "sha": p.head, "repo": from},
 		"base": object{"ref": "main", "repo": repo},
 	})
 }

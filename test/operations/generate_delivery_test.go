@@ -68,10 +68,11 @@ func header(seed uint64, isReal bool) string {
 	if hasWorker := len(nodes) > 3; len(nodes) >= 3 && seed%5 == 0 && (hasWorker || !*copiesFlag) {
 		text += " managers"
 	}
-	if seed%3 != 0 || *previewsFlag {
+	always := *previewsFlag || *seededFlag
+	if seed%3 != 0 || always {
 		text += " forge"
 	}
-	if hasForge(text) && seed%11 > 5 && !*copiesFlag || *previewsFlag {
+	if hasForge(text) && seed%11 > 5 && !*copiesFlag || always {
 		text += " previews"
 	}
 	return text

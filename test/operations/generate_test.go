@@ -157,6 +157,7 @@ type generator struct {
 
 	mortal     bool // nodes die and return
 	hasBuckets bool // backup targets come and go
+	seeded     bool // previews start with data
 	replicated bool // the sequence has replicas and quorum groups
 }
 
@@ -188,9 +189,11 @@ func generate(w *world, seed uint64, steps int) {
 	g.chooseReplicas()
 	g.chooseDelivery()
 	g.choosePreviews()
+	g.chooseSeeds(seed)
 	g.chooseCopies()
 	g.begin()
 	g.makeCopies()
+	g.releaseData()
 	g.openFirstPull()
 	disasters := g.planDisasters(steps)
 	for ; steps >= 0 && !w.done(); steps-- {
@@ -203,7 +206,7 @@ func generate(w *world, seed uint64, steps int) {
 			}
 		}
 	}
-	if !w.done() {
+	if g.refreshStaging(seed); !w.done() {
 		w.step("recover")
 	}
 }
@@ -400,6 +403,8 @@ func (g *generator) value(kind string) string {
 		list = g.fromReplicas(kind)
 	case "preview", "preview-stack", "closed-pull", "released-in-preview", "built":
 		list = g.fromPreviews(kind)
+	case "backed-db", "seed-volume", "staged-volume", "data-grant", "seed":
+		list = g.fromSeeds(kind)
 	default:
 		return kind
 	}
@@ -444,7 +449,7 @@ func (g *generator) newService(stack, image string) string {
 		text += " backup"
 	}
 	if image == "db" {
-		text += g.protection(strings.Fields(text))
+		text += g.protection(strings.Fields(text)) + g.seedAttributes()
 	}
 	return text
 }

@@ -27,6 +27,7 @@ var (
 	recoveryFlag  = flag.Bool("recovery", false, "lose and restore the site in every sequence of TestReal")
 	replicasFlag  = flag.Bool("replicas", false, "deploy replicated services and quorum groups in every sequence")
 	previewsFlag  = flag.Bool("previews", false, "open pull requests with previews in every sequence")
+	seededFlag    = flag.Bool("seeded", false, "like -previews, and the previews start with the data of production")
 	copiesFlag    = flag.Bool("copies", false, "let nodes die and return, and restore their data, in every sequence")
 	scriptFlag    = flag.String("script", "", "run the scripts that match this pattern instead of seeds")
 	shrinkFlag    = flag.Int("shrink", 80, "how many shorter scripts to try for each kind of failure")

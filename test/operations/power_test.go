@@ -41,6 +41,20 @@ func (w *world) powerOff(node string) {
 	w.awaitNode(node, swarm.NodeDown)
 }
 
+// reboot takes a worker's power, and returns it before the managers give the node up.
+func (w *world) reboot(node string) {
+	if !slices.Contains(w.workers(), node) {
+		return
+	}
+	w.visitor.leave()
+	w.cluster.powerOff(node)
+	time.Sleep(time.Second)
+	w.cluster.powerOn(node)
+	time.Sleep(w.pace.degraded)
+	w.counts["nodes that rebooted"]++
+	w.awaitNode(node, swarm.NodeReady)
+}
+
 // failsOver reports whether a commit has given automatic failover to a database that wrote to the files.
 func (w *world) failsOver(files string) bool {
 	for _, commit := range w.commits {

@@ -39,14 +39,22 @@ func (p listedPreview) ownStacks() (names []string) {
 
 // previewView is the state of all previews at one time.
 type previewView struct {
-	listed  []listedPreview
-	running []container
-	err     error
+	listed    []listedPreview
+	running   []container
+	temporary []container // of rehearsals, and on staged copies
+	err       error
 }
 
 func (w *world) lookAtPreviews() (v previewView) {
 	v.err = w.get("/v1/previews", &v.listed)
-	v.running = slices.DeleteFunc(w.cluster.containers(), func(c container) bool { return c.preview() == "" || c.oneOff })
+	v.listed = slices.DeleteFunc(v.listed, func(p listedPreview) bool { return strings.HasSuffix(p.Name, rehearsalSuffix) })
+	for _, c := range w.cluster.containers() {
+		if c.isRehearsal() || c.isStaged() {
+			v.temporary = append(v.temporary, c)
+		} else if c.preview() != "" && !c.oneOff {
+			v.running = append(v.running, c)
+		}
+	}
 	return v
 }
 
@@ -111,6 +119,7 @@ func (w *world) checkPreviews() {
 	for name, p := range w.previews.expected {
 		*p = p.with(view.named(name).ownStacks())
 	}
+	w.checkSeeds(view)
 	w.checkSuccesses()
 	w.checkGenerated(view)
 	w.checkLogins(view)
@@ -132,7 +141,10 @@ func (w *world) judgePreviews(view previewView) (all verdicts) {
 		return verdicts{{check: "preview state", problem: view.err.Error()}}
 	}
 	w.noteSourcesAndExpiry()
+	w.noteOffers()
+	w.noteStarts()
 	stuck := w.skipUnlessPlaceable()
+	w.judgeSeeds(&all, view, stuck)
 	for _, name := range sortedKeys(w.previews.expected) {
 		w.judgeRequest(&all, w.previews.expected[name].with(view.named(name).ownStacks()), name, view.named(name), stuck)
 	}
@@ -142,10 +154,11 @@ func (w *world) judgePreviews(view previewView) (all verdicts) {
 	for _, number := range sortedKeys(w.previews.pulls) {
 		p := w.previews.pulls[number]
 		w.judgeComment(&all, p, view.named(p.name()))
+		w.judgeRehearsal(&all, p, view.named(p.name()), view.running, stuck)
 		w.judgeStatus(&all, p, view.named(p.name()), view.running, stuck)
 	}
 	if len(w.previews.expected) > 0 {
-		all.add("preview leftovers", w.leftovers(view))
+		all.add("preview leftovers", w.leftovers(view, stuck))
 	}
 	return all
 }
@@ -185,6 +198,9 @@ func (w *world) judgeRequest(all *verdicts, want preview, name string, got liste
 		return
 	}
 	outlook := w.outlookOf(want)
+	if got.State == "failed" && w.mayLackData(name, want) {
+		outlook = max(outlook, mayFail)
+	}
 	ended := got.isUp() && outlook != mustFail || got.State == "failed" && outlook != mustRun
 	all.add("preview state", cmp.Or(
 		unless(got.Source == w.production(), "%s still belongs to the source %s", name, got.Source),
@@ -271,8 +287,8 @@ func (w *world) missingFrom(name string, p preview, running []container) string 
 	return ""
 }
 
-// leftovers names something that belongs to no stack of a listed preview.
-func (w *world) leftovers(view previewView) string {
+// leftovers names something that belongs to no stack of a listed preview. A rehearsal must end, unless it is stuck.
+func (w *world) leftovers(view previewView, stuck exemption) string {
 	var stacks []string
 	for _, p := range view.listed {
 		stacks = append(stacks, p.Stacks...)
@@ -302,7 +318,8 @@ func (w *world) leftovers(view previewView) string {
 		owners["stack "+st.Name] = st.Name
 	}
 	for _, thing := range sortedKeys(owners) {
-		if previewName.MatchString(owners[thing]) && !slices.Contains(stacks, owners[thing]) {
+		waits := stuck != "" && strings.Contains(owners[thing], rehearsalSuffix)
+		if previewName.MatchString(owners[thing]) && !slices.Contains(stacks, owners[thing]) && !waits {
 			return fmt.Sprintf("no preview has the stack %s, but this is left: %s", owners[thing], thing)
 		}
 	}
@@ -361,6 +378,7 @@ func (w *world) checkLogins(view previewView) {
 	}
 	for _, text := range w.forge.takePublished() {
 		w.checkSecrecy([]string{"on the forge"}, text)
+		w.checkQuotes(text)
 		if w.applies("preview login") && w.previews.showsSecret(text) {
 			w.fail("preview login", "the forge shows a password or a generated value: %s", text)
 		}

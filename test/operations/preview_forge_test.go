@@ -33,7 +33,7 @@ func (f *forge) previewStatus(commit string) (status commitStatus) {
 
 // saysDeployed reports whether the status claims that the URL serves its commit now.
 func (s commitStatus) saysDeployed() bool {
-	return s.State == "success" && strings.HasSuffix(s.Description, ": deployed")
+	return s.State == "success" && strings.HasSuffix(strings.TrimSuffix(s.Description, rollbackWarning), ": deployed")
 }
 
 // previewPart returns what a comment says after the plan.
@@ -121,7 +121,7 @@ func (w *world) judgeStatus(all *verdicts, p *pullRequest, got listedPreview, ru
 		(w.expectedPreview(p.name()).manual || w.missingFrom(p.name(), w.servedBy(got), running) == "")
 	serves := up && swarm.Revision(got.Serving).Commit() == p.head
 	agrees := status.State != "" && status.saysDeployed() == serves && (!serves || len(got.URLs) == 0 || status.TargetURL != "")
-	if broken := p.refused || got.State == "failed" && got.commit() == p.head; broken && !serves {
+	if broken := p.refused || got.State == "failed" && got.commit() == p.head; broken && !serves || w.failsRehearsal(p) {
 		agrees = status.State == "failure" || status.State == "error"
 	}
 	all.add("preview status", unless(agrees, "the head %.7s of pull request %d has %v, and its preview is %q at %.7s",

@@ -104,8 +104,11 @@ func (w *world) checkIsolation(view previewView) {
 
 // checkSeparate verifies that a container has nothing that is meant for production or for another preview.
 func (w *world) checkSeparate(c container) {
+	if c.preview() != "" {
+		w.checkReleased(c.service(), c.preview(), c.rows())
+	}
 	for _, row := range c.rows() {
-		if author := w.previews.rows[row]; author != c.preview() && (author != "" || isRow(row)) {
+		if author := w.previews.rows[row]; author != "" && author != c.preview() { // see checkReleased for the others
 			w.fail("preview isolation", "%s sees the row %s, which it has not written", c.service(), row)
 		}
 	}
@@ -140,6 +143,7 @@ func (w *world) checkPreviewData(view previewView) {
 		row := fmt.Sprint("p", len(w.previews.rows))
 		if os.WriteFile(filepath.Join(c.dir, row), nil, 0o644) == nil {
 			w.previews.rows[row], want.rows[volume] = c.preview(), append(rows, row)
+			w.previews.bases[row] = seedRows(rows)
 		}
 	}
 }

@@ -11,6 +11,8 @@ import (
 
 // previews is the model of pull requests and their previews.
 type previews struct {
+	seeds
+
 	pulls    map[int]*pullRequest
 	commits  map[string]repository // of all pull requests, by ID
 	main     []string              // the history of main, oldest first
@@ -37,7 +39,7 @@ func newPreviews() *previews {
 	return &previews{
 		pulls: map[int]*pullRequest{}, commits: map[string]repository{}, expected: map[string]*preview{},
 		passwords: map[string]string{}, rows: map[string]string{}, values: map[string]string{},
-		owners: map[string]string{},
+		owners: map[string]string{}, seeds: newSeeds(),
 	}
 }
 
@@ -56,6 +58,7 @@ type preview struct {
 	quietSince time.Time // zero unless the step sends no requests
 	unsure     bool      // it was requested while no source could act on that
 	recreated  bool      // it was removed and requested again, with no rest in between
+	data       bool      // main asked for data when it was requested
 	manual     bool      // `preview apply` has been run for it
 	anyImage   bool      // an earlier `preview apply` may have chosen the images
 	asleep     bool      // at the last rest
@@ -81,6 +84,7 @@ func (s service) isRefusedInPreviews() bool {
 // mend makes a commit that can run in a preview, and that changes every service.
 func (r *repository) mend() {
 	r.invalid = ""
+	r.mendMigrations()
 	for _, s := range r.services() {
 		if s.has("volume") && !s.ownsVolume() {
 			s.set([]string{"volume=" + s["id"] + "-own", "rival-"})
@@ -90,6 +94,14 @@ func (r *repository) mend() {
 		}
 		s["tag"] = "1"
 		s.bump()
+	}
+}
+
+func (r *repository) mendMigrations() {
+	for _, s := range r.services() {
+		if s.hasRiskyMigration() {
+			s["migration"] = "ok"
+		}
 	}
 }
 
@@ -236,6 +248,7 @@ func (p preview) following(commit string, tree repository) preview {
 func (w *world) afterRequest(old preview, r previewRequest) (next preview, refused bool) {
 	tree, explicit, repeated := w.treeOf(r.commit), len(r.named) > 0, old.commit == r.commit
 	next = old.following(r.commit, tree)
+	next.data = w.git.data
 	if !explicit && !repeated {
 		next.stacks, next.optional = slices.Clone(next.named), nil
 	}
@@ -345,6 +358,9 @@ func (w *world) previewCommand(c *command) {
 	if c.is("preview apply", "preview extend", "preview rm") {
 		w.notePreviewCommand(c)
 	}
+	if c.is("preview reset") && c.exit == 0 {
+		w.noteReset(c.target())
+	}
 	w.label = "preview " + strings.TrimPrefix(c.name, "preview ")
 	w.endPreviewStep()
 }
@@ -414,7 +430,7 @@ func (w *world) outlookOf(p preview) (worst outlook) {
 		switch version := p.versionOf(name, s); {
 		case version == "bad":
 			worst = mustFail
-		case version == "500", version == "moving" && w.previews.movedToBad, s.has("rival"):
+		case version == "500", version == "moving" && w.previews.movedToBad, s.has("rival"), s["migration"] == "strict":
 			worst = max(worst, mayFail)
 		}
 	}

@@ -2,6 +2,7 @@ package operations
 
 import (
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strconv"
@@ -11,12 +12,12 @@ import (
 	"github.com/gitswarm/gitswarm/manager/api"
 )
 
-const (
-	idleTimeout    = time.Minute
-	previewSetting = `pull_requests: {comment: true, preview: true, filter: [-draft, "-label:skip"]}
-previews: {host: "{name}.{host}", idle: 1m, overrides: [preview.yaml]}
-`
-)
+const idleTimeout = time.Minute
+
+func previewSetting(r repository) string {
+	return `pull_requests: {comment: true, preview: true, filter: [-draft, "-label:skip"]}
+previews: {host: "{name}.{host}", idle: 1m, overrides: [preview.yaml]` + map[bool]string{true: ", data: production"}[r.data] + "}\n"
+}
 
 func hasPreviews(header string) bool { return strings.Contains(header, " previews") }
 
@@ -70,9 +71,9 @@ func (w *world) pullStep(verb, target string, change []string) {
 		return
 	}
 	p := w.previews.pulls[number]
-	if verb == "open" && p == nil {
+	if (verb == "open" || verb == "fork") && p == nil {
 		p = &pullRequest{commits: []pullCommit{{id: w.repo.head()}}, tree: w.git.clone()}
-		p.number, p.open = number, true
+		p.number, p.open, p.fork = number, true, verb == "fork"
 		w.previews.pulls[number] = p
 	}
 	if p == nil || p.merged || p.open == (verb == "reopen") {
@@ -86,7 +87,9 @@ func (w *world) pullStep(verb, target string, change []string) {
 	if !slices.Contains(p.heads, p.head) {
 		p.heads = append(p.heads, p.head)
 	}
-	w.repo.setRef(p.ref(), p.head)
+	if w.repo.setRef(p.ref(), p.head); !p.fork {
+		w.repo.setBranch(p.branch(), p.head)
+	}
 	w.forge.setPull(p.forgePull)
 	w.expectPull(p, was)
 	w.sendWebhook()
@@ -114,7 +117,7 @@ func (w *world) changePull(p *pullRequest, verb string, change []string) {
 	case "rebase":
 		p.commits, p.tree = []pullCommit{{id: w.repo.head()}}, p.rebased(w.git)
 		w.commitPull(p, nil)
-	case "open", "push":
+	case "open", "fork", "push":
 		w.commitPull(p, change)
 	case "mark":
 		p.draft, p.skipped = slices.Contains(change, "draft"), slices.Contains(change, "skip")
@@ -145,7 +148,8 @@ func (w *world) treeOf(commit string) repository {
 func (w *world) merge(p *pullRequest) {
 	w.label = "commit"
 	p.edits = p.edits[:p.commits[len(p.commits)-1].edits]
-	if len(p.commits) == 2 && p.commits[0].id == w.repo.head() && w.treeOf(p.head).after == w.git.after {
+	risky := slices.ContainsFunc(slices.Collect(maps.Values(w.treeOf(p.head).services())), service.hasRiskyMigration)
+	if len(p.commits) == 2 && p.commits[0].id == w.repo.head() && w.treeOf(p.head).after == w.git.after && !risky {
 		w.tree = w.treeOf(p.head).clone()
 		w.noteNames(w.tree)
 		w.push(p.head, nil)
@@ -153,6 +157,7 @@ func (w *world) merge(p *pullRequest) {
 	}
 	w.tree = p.rebased(w.tree)
 	w.tree.after = w.git.after // the checks of production know no order
+	w.tree.mendMigrations()
 	w.commit(nil)
 }
 
@@ -214,7 +219,7 @@ func (w *world) visitStep() {
 // isPreviewStep reports whether the step must leave production alone.
 func (w *world) isPreviewStep() bool {
 	verb, _, _ := strings.Cut(w.label, " ")
-	return slices.Contains([]string{"pr", "preview", "idle", "visit"}, verb)
+	return slices.Contains([]string{"pr", "preview", "idle", "visit", "age-seeds"}, verb)
 }
 
 // recoverPreviews verifies that a good commit gives each open pull request a preview, and that all can be removed.
@@ -227,7 +232,7 @@ func (w *world) recoverPreviews() {
 		if p.open && p.tree.listed != w.git.listed && !w.done() {
 			w.pullStep("rebase", target, nil)
 		}
-		if p.open && !p.qualifies() && !w.done() {
+		if p.open && !p.qualifies() && !p.fork && !w.done() {
 			w.pullStep("mark", target, []string{"ready"})
 		}
 		if !w.done() {

@@ -299,6 +299,8 @@ func (c *realCluster) hasFeature(name string) bool {
 		return err == nil
 	case "500": // mainScript serves only a static file
 		return false
+	case "seeds": // the images have no masks or migrations
+		return false
 	case "source", "directory":
 		return strings.Contains(c.probe("up", "up", "--help").stdout, "--env-file")
 	case "volume was":

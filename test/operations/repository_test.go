@@ -24,6 +24,8 @@ import (
 //	cron    a cron job accompanies it
 //	stamped it has the commit of its preview in a variable
 //	tuned   the override file for previews gives it a variable
+//	mask    1, 2 or 3, which masks its backups, or "bad"
+//	migration a pre_start step: "ok", "strict" (fails on the rows of production) or "breaking" (for the old release)
 type service map[string]string
 
 func (s service) has(attribute string) bool { _, ok := s[attribute]; return ok }
@@ -74,6 +76,7 @@ type repository struct {
 	staging   bool      // each stack also runs in a second environment, with stagingSuffix
 	closed    bool      // the deployment window
 	generates bool      // each stack has a generated variable
+	data      bool      // previews start with the data of production
 	readme    string    // belongs to no stack
 	after     [2]string // the first stack is deployed after the second; only in pull requests
 	invalid   string    // a stack whose Compose file does not parse
@@ -151,6 +154,8 @@ func (r *repository) edit(verb, target string, words []string) {
 		r.listed, r.closed = true, target == "closed"
 	case verb == "staging":
 		r.listed, r.staging = true, target == "on"
+	case verb == "data":
+		r.data = target == "on"
 	case verb == "generate":
 		r.generates = target == "on"
 	case verb == "after" && r.listed && len(words) > 0 && words[0] != target:
@@ -254,6 +259,9 @@ func (r *repository) repair(volumeExists func(string) bool, removalWaits, circle
 		for _, s := range st.services {
 			s.bump()
 			s.set([]string{"tag=1", "privileged-", "tagvar-", "mode-", "secret-", "network-", "was-", "override-"})
+			if s["mask"] == brokenMask {
+				s["mask"] = "1"
+			}
 			owner, _, foreign := strings.Cut(s["volume"], "/")
 			_, stays := r.stacks[owner]
 			if s.has("rival") || needsNothing && foreign || s.has("external") && r.staging || foreign && !s.onHost() && (!stays || r.staging || r.borrows(owner) || !volumeExists(s["volume"])) {

@@ -153,7 +153,12 @@ func (n *simulatedNode) behave(c runtime.Container) agenttest.Behaviour {
 		k.mount(dir, dir)
 	}
 	_, noOutage := os.Stat(dirs["/flags"] + "/outage")
-	if !k.oneOff && (k.env["VERSION"] == "bad" || k.env["MODE"] == "crash" || dirs["/flags"] != "" && noOutage == nil) {
+	crashes := k.env["VERSION"] == "bad" || k.env["MODE"] == "crash"
+	if !k.oneOff && k.rejectsSchema() {
+		n.cluster.recordRejection(k)
+		crashes = true
+	}
+	if !k.oneOff && (crashes || dirs["/flags"] != "" && noOutage == nil) {
 		after := 10 * time.Millisecond
 		if k.env["WEB"] != "" {
 			after = time.Second
@@ -176,6 +181,9 @@ func (n *simulatedNode) behave(c runtime.Container) agenttest.Behaviour {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.created[c.ID] = k
+	if k.oneOff && k.migration() != "" && k.preview() != "" && k.dir != "" {
+		return migrate(k)
+	}
 	return agenttest.Behaviour{Exits: k.oneOff, After: 50 * time.Millisecond, Term: time.Second, Probe: probe}
 }
 
@@ -235,12 +243,15 @@ func (n *simulatedNode) containers() (running []container) {
 	return running
 }
 
-// Exec attaches to a one-off command, which exits without input, or runs listCommand.
-func (n *simulatedNode) Exec(_ context.Context, request swarm.ExecRequest, stream runtime.ExecStream) error {
+// Exec attaches to a one-off command, which exits without input, or runs listCommand or maskCommand.
+func (n *simulatedNode) Exec(ctx context.Context, request swarm.ExecRequest, stream runtime.ExecStream) error {
 	if !slices.Contains(n.Running(), request.Task) {
 		return fmt.Errorf("%s does not run", request.Task)
 	}
 	for _, c := range n.containers() {
+		if c.id == string(request.Task) && slices.Equal(request.Args, maskCommand) {
+			return n.mask(ctx, c, stream)
+		}
 		if c.id == string(request.Task) && len(request.Args) == 3 && slices.Equal(request.Args[:2], listCommand) {
 			c.dir = c.mounts[request.Args[2]]
 			stream.Send(swarm.ExecFrame{Stdout: []byte(strings.Join(c.rows(), "\n") + "\n")})

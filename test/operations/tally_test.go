@@ -24,6 +24,8 @@ var checkNames = []string{
 	"preview apply", "preview comment", "preview commit", "preview data", "preview isolation", "preview leftovers",
 	"preview login", "preview network", "preview reading", "preview sleep", "preview stacks", "preview state",
 	"preview status", "preview url", "preview wake", "production", "generated",
+	"list of seeds", "mask", "preview migration", "preview reset", "preview seed", "quoted rows", "rehearsal seed",
+	"rehearsal result", "seed expiry", "seed grant", "seed in production", "seed leftovers", "seed reuse",
 }
 
 // An exemption is the reason why a check cannot be applied, or "".

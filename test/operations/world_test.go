@@ -62,17 +62,18 @@ type world struct {
 	withdrawn map[string]bool   // domains that a commit has removed
 	reviewed  string            // the plan that was pending at the last rest
 
-	outage    bool
-	noSecret  bool                         // api_key was removed
-	moving    string                       // the version that the tag "moving" refers to
-	grants    map[string]bool              // stacks that may run privileged containers
-	variables map[string]map[string]string // that the user stored, by stack
-	passwords map[string]string            // that must stay in the containers of a stack
-	proven    map[string]string            // the inputs with which a stack was last seen healthy
-	specs     map[string][]string          // of the containers that a service was last seen with
-	zones     map[string]string            // the label of each node
-	groups    map[string]string            // the quorum group that each service was last seen in
-	data      data
+	outage     bool
+	noSecret   bool                         // api_key was removed
+	moving     string                       // the version that the tag "moving" refers to
+	grants     map[string]bool              // stacks that may run privileged containers
+	dataGrants map[string]bool              // "TARGET RULE RECEIVER"
+	variables  map[string]map[string]string // that the user stored, by stack
+	passwords  map[string]string            // that must stay in the containers of a stack
+	proven     map[string]string            // the inputs with which a stack was last seen healthy
+	specs      map[string][]string          // of the containers that a service was last seen with
+	zones      map[string]string            // the label of each node
+	groups     map[string]string            // the quorum group that each service was last seen in
+	data       data
 
 	reviews        map[string]*review // by plan ID
 	secondWriters  []secondWriter
@@ -115,7 +116,7 @@ func newWorld(c cluster, dir, header string, p pace) *world {
 		specs: map[string][]string{}, reviews: map[string]*review{}, data: newData(), counts: map[string]int{},
 		zones: map[string]string{}, groups: map[string]string{}, checks: checkCounts{}, stoppedHealthy: map[string]bool{},
 		parents: map[string]string{}, outcomes: map[string]string{}, planned: map[string]stack{},
-		buckets: map[string]*bucket{}, targets: map[string]bool{},
+		buckets: map[string]*bucket{}, targets: map[string]bool{}, dataGrants: map[string]bool{},
 		withdrawn: map[string]bool{}, managers: managersOf(header), visitor: startVisitor(c, nil, nil),
 	}
 	w.nodes, w.local = parseHeader(header)
@@ -188,6 +189,7 @@ func (w *world) act(words []string) {
 	if w.label = verb; first == "DBNODE" {
 		first = w.databaseNode()
 	}
+	w.noteOffers()
 	switch verb {
 	case "edit":
 		w.edit(words[1:])
@@ -217,6 +219,10 @@ func (w *world) act(words []string) {
 		w.powerOff(first)
 	case "power-on":
 		w.powerOn(first)
+	case "reboot":
+		w.reboot(first)
+	case "age-seeds":
+		w.ageSeeds()
 	case "restart-daemon":
 		w.restartDaemon(first, second)
 	case "rehearse", "lose-site", "restore", "return-site":
@@ -378,7 +384,7 @@ func (w *world) volumes() (names []string) {
 
 func (w *world) observe() error {
 	w.observation = observation{running: slices.DeleteFunc(w.cluster.containers(), func(c container) bool {
-		return c.oneOff || c.preview() != "" || strings.HasPrefix(c.volume, ".staged/") // the last verifies a restore
+		return c.oneOff || c.preview() != "" || c.isStaged() // the last verifies a restore
 	})}
 	return w.get("/v1/status", &w.status)
 }
