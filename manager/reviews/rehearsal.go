@@ -21,8 +21,8 @@ const (
 
 // withRehearsal returns the result of a commit whose preview has the given one. A rollback that would not work does
 // not fail the status, because the upgrade of a third party's application could then never be merged.
-func withRehearsal(preview result, rehearsal previewenv.Rehearsal) result {
-	switch {
+func (r Running) withRehearsal(preview result) result {
+	switch rehearsal := r.Rehearsal; {
 	case rehearsal.Phase() == previewenv.Rehearsing:
 		preview.state, preview.summary = Pending, "rehearsing"
 	case rehearsal.Migration == previewenv.MigrationFailed:
@@ -33,8 +33,15 @@ func withRehearsal(preview result, rehearsal previewenv.Rehearsal) result {
 		preview.state, preview.summary = Failure, "could not be rehearsed; run `gitswarm preview inspect` to see why"
 	case rehearsal.RollbackFails():
 		preview.summary += ", but a rollback would not work"
+	case r.missesRehearsal():
+		preview.summary += ", but not rehearsed"
 	}
 	return preview
+}
+
+// missesRehearsal reports whether the preview has data that its rehearsal could no longer get.
+func (r Running) missesRehearsal() bool {
+	return r.Rehearsal.Migration == previewenv.NoSeed && len(r.Data.In(previewenv.Seeded)) > 0
 }
 
 // dataParagraphs returns what the comment says about a preview's data and its rehearsal.
@@ -47,10 +54,13 @@ func (s State) dataParagraphs(preview Running) []string {
 	if r.Logs != "" {
 		details = "Run `gitswarm logs " + string(r.Logs) + "` for its output, and " + inspect + " for details."
 	}
-	switch r.Phase() {
-	case previewenv.NoRehearsal:
+	switch phase := r.Phase(); {
+	case preview.missesRehearsal():
+		return []string{dataText(preview.Data, r.Data), "**The migration was not rehearsed**, because a new preview would get no data. " +
+			"Check the backups and the grants, and then push a commit or apply the preview again."}
+	case phase == previewenv.NoRehearsal:
 		return []string{dataText(preview.Data, preview.Data)}
-	case previewenv.Rehearsing:
+	case phase == previewenv.Rehearsing:
 		text := "**The migration is being rehearsed** on a fresh copy of the data."
 		if r.Waiting != "" {
 			text = "**The rehearsal of the migration is waiting** for " + strings.TrimSuffix(r.Waiting, ".") + "."

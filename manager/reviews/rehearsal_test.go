@@ -82,6 +82,7 @@ func TestStatusAndCommentAgreeOnEveryRehearsal(t *testing.T) {
 		}, Success, "deployed, but a rollback would not work", "`shop/web` returned server errors for `GET /`."},
 		{func(_ *Running, r *R) { r.Baseline, r.Rollback = previewenv.Unhealthy, "" }, Success, "deployed", "even before the migration"},
 		{func(_ *Running, r *R) { r.Baseline, r.Rollback = previewenv.NotRendered, "" }, Success, "deployed", "A rollback was not checked"},
+		{func(_ *Running, r *R) { r.Migration = previewenv.NoSeed }, Success, "but not rehearsed", "**The migration was not rehearsed**"},
 		{func(_ *Running, r *R) { r.Steps = nil }, Success, "deployed", "**The rollout succeeded** in 20 s"},
 		{func(_ *Running, r *R) { r.Tables, r.Observed, r.Unobserved = nil, false, true }, Success, "deployed", "may have gone unnoticed"},
 		{func(_ *Running, r *R) { r.Tables[0].Name = "a`|\n<!-- state -->" }, Success, "deployed", "| `a????!-- state -->` |"},

@@ -105,7 +105,7 @@ func (s State) deployment(preview Running, review swarm.Review) result {
 	case state.Phase == previewenv.Building:
 		return result{Pending, "building", "**The preview is being built.**"}
 	}
-	return withRehearsal(s.rollout(preview, review), preview.Rehearsal)
+	return preview.withRehearsal(s.rollout(preview, review))
 }
 
 // rollout returns the result of a preview that has its images and data.
