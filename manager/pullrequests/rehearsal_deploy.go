@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/gitswarm/gitswarm/gitsync"
@@ -29,8 +30,9 @@ var errNotFetched = errors.New("cannot fetch")
 
 // startAfresh waits until the stacks of an earlier deployment are gone with their volumes, and chooses the name.
 func (r *rehearsal) startAfresh(ctx context.Context) error {
-	for deadline := time.Now().Add(stallTimeout); len(r.temporaryStacks(r.key())) > 0; {
-		if time.Now().After(deadline) {
+	r.name = r.preview.Name + "-rehearsal"
+	for began := time.Now(); len(r.temporaryStacks(r.key())) > 0 || r.hasVolumes(r.name) && time.Since(began) < stallNotice; {
+		if time.Since(began) > stallTimeout {
 			return obstacle{"the removal of an earlier rehearsal", "the stacks of an earlier rehearsal are still being removed"}
 		}
 		if err := r.removeRehearsal(ctx, r.key()); err != nil {
@@ -41,7 +43,6 @@ func (r *rehearsal) startAfresh(ctx context.Context) error {
 		}
 	}
 	// A hash that is no longer than the preview's name fits wherever that does.
-	r.name = r.preview.Name + "-rehearsal"
 	for i := 0; !r.isFree(r.name) && i < 100; i++ {
 		sum := sha256.Sum256(fmt.Append(nil, r.key(), i))
 		r.name = fmt.Sprintf("%x", sum)[:min(len(r.preview.Name), 12)]
@@ -66,7 +67,14 @@ func (r *rehearsal) isFree(name string) bool {
 		}
 	}
 	_, taken := view.PreviewEnvironment(source.ID, name)
-	return !taken && previews.CheckName(name) == nil
+	return !taken && !r.hasVolumes(name) && previews.CheckName(name) == nil
+}
+
+// hasVolumes reports whether a node has yet to delete a volume of a removed preview. A new one would wait for that.
+func (r *rehearsal) hasVolumes(preview string) bool {
+	return slices.ContainsFunc(r.Store.View().DroppedVolumes(), func(v swarm.KeptVolume) bool {
+		return strings.HasPrefix(string(v.ID), preview+"-")
+	})
 }
 
 // deploy makes the temporary preview run the members that selectMembers adds.

@@ -11,6 +11,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/internal/previewenv"
 	"github.com/gitswarm/gitswarm/internal/util/backoff"
+	"github.com/gitswarm/gitswarm/manager/internal/disruption"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -63,8 +64,8 @@ func (q *rehearsalQueue) reconcile(ctx context.Context, _ controller.Request) (n
 			running[key] = true
 		}
 	}
-	all := q.Store.View().PreviewEnvironments()
-	due := slices.DeleteFunc(slices.Clone(all), func(p previewenv.Preview) bool { return !p.ReadyToRehearse() })
+	view := q.Store.View()
+	due := slices.DeleteFunc(view.PreviewEnvironments(), func(p previewenv.Preview) bool { return !p.ReadyToRehearse() })
 	for key, job := range q.jobs {
 		if !slices.ContainsFunc(due, func(p previewenv.Preview) bool {
 			return key == previewKey{p.Source, p.Name} && job.subject == p.RehearsalSubject()
@@ -74,8 +75,8 @@ func (q *rehearsalQueue) reconcile(ctx context.Context, _ controller.Request) (n
 			}
 		}
 	}
-	for _, p := range all {
-		if key := (previewKey{p.Source, p.Rehearses}); p.Rehearses != "" && !running[key] {
+	for _, stack := range view.Previews() {
+		if key := (previewKey{stack.Preview.Source, stack.Preview.Rehearses}); key.name != "" && !running[key] {
 			err = errors.Join(err, q.removeRehearsal(ctx, key))
 		}
 	}
@@ -120,12 +121,19 @@ func (r *Runner) temporaryStacks(of previewKey) []swarm.StackRecord {
 	})
 }
 
-func (r *Runner) removeRehearsal(ctx context.Context, of previewKey) (err error) {
-	stacks := slices.DeleteFunc(r.temporaryStacks(of), func(s swarm.StackRecord) bool { return s.Removing })
-	if len(stacks) > 0 {
-		_, err = r.removeStacks(ctx, stacks, "")
+// removeRehearsal also stops a migration that is running, which the removal of a stack would wait for.
+func (r *Runner) removeRehearsal(ctx context.Context, of previewKey) error {
+	if stacks := slices.DeleteFunc(r.temporaryStacks(of), func(s swarm.StackRecord) bool { return s.Removing }); len(stacks) > 0 {
+		if _, err := r.removeStacks(ctx, stacks, ""); err != nil {
+			return err
+		}
 	}
-	return err
+	var steps []swarm.Task
+	for _, stack := range r.temporaryStacks(of) {
+		steps = append(steps, r.Store.View().Tasks(stack.Name)...)
+	}
+	steps = slices.DeleteFunc(steps, func(t swarm.Task) bool { return !t.IsPreStart() || !t.Status.State.Live() })
+	return disruption.StopTasks(ctx, r.Store, steps, "the rehearsal was canceled")
 }
 
 // repeatRehearsal discards a result that has not passed, because a user has requested the preview again.
