@@ -127,6 +127,16 @@ func interpreterImages() []image {
 	}}
 }
 
+// gunicornImage returns an image with Django, its drivers for PostgreSQL and MariaDB, and a WSGI server.
+func gunicornImage() image {
+	return image{
+		name:     "gunicorn",
+		packages: []string{"gunicorn", "python3-django", "python3-psycopg2", "python3-mysqldb"},
+		setup:    "python3 -m compileall -q --invalidation-mode unchecked-hash /usr/lib/python3* || true",
+		config:   v1.Config{Env: []string{searchPath, "LANG=C.UTF-8"}},
+	}
+}
+
 // PushInterpreters pushes django, laravel and node, built from Debian packages, with the tag "debian".
 func (c *Cluster) PushInterpreters(ctx context.Context) error {
 	for _, interpreter := range interpreterImages() {
@@ -171,11 +181,13 @@ func DownloadSoftware(ctx context.Context, name string) error {
 }
 
 // pushSoftware pushes the named images, or those of the guestbook if names is empty. The image postgres18
-// has the directory layout of PostgreSQL 18, and the same programs as postgres. It and mariadb are pushed only by name.
+// has the directory layout of PostgreSQL 18, and the same programs as postgres. It, mariadb and gunicorn are pushed
+// only by name.
 func pushSoftware(ctx context.Context, registry string, transport http.RoundTripper, names ...string) error {
 	images := applicationImages()
 	if len(names) > 0 {
-		images = append(images, postgresImage("postgres18", "/var/lib/postgresql", "/var/lib/postgresql/18/docker"), mariadbImage())
+		images = append(images, postgresImage("postgres18", "/var/lib/postgresql", "/var/lib/postgresql/18/docker"))
+		images = append(images, mariadbImage(), gunicornImage())
 	}
 	for _, program := range images {
 		if len(names) > 0 && !slices.Contains(names, program.name) {
