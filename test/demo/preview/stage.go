@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -32,21 +33,22 @@ type stage struct {
 	repo     *lab.Repo
 	lastRun  int // ID of the last CI run that was checked
 
-	screenshots string // output directory; empty disables screenshots
+	timeout     time.Duration // of until
+	screenshots string        // output directory; empty disables screenshots
 
 	api, https string         // the daemon's listen addresses
 	roots      *x509.CertPool // the cluster's CA for ingress certificates
 }
 
-// newStage pushes the images and starts Gitea and the daemon.
-func newStage(ctx context.Context, out io.Writer, screenshots string) (*stage, error) {
+// newStage creates a lab and runs the steps that set it up.
+func newStage(ctx context.Context, out io.Writer, screenshots string, setUp []step) (*stage, error) {
 	local, err := narrator.NewLocal(ctx, out, lab.New)
 	if err != nil {
 		return nil, err
 	}
-	s := &stage{Local: local, screenshots: screenshots}
-	for _, step := range []func(context.Context) error{s.pushImages, s.startForge, s.startProvider, s.startDaemon} {
-		if err := step(ctx); err != nil {
+	s := &stage{Local: local, screenshots: screenshots, timeout: waitTimeout}
+	for _, step := range setUp {
+		if err := step(s, ctx); err != nil {
 			return nil, errors.Join(err, s.cleanup())
 		}
 	}
@@ -62,7 +64,7 @@ func (s *stage) pushImages(ctx context.Context) error {
 	return errors.Join(s.Lab.PushProgram(ctx, "portal:1", "./test/demo/preview/portal"), s.Lab.PushCLIImage(ctx, jobImage))
 }
 
-// startForge starts Gitea and its runner, and creates the repository.
+// startForge starts Gitea and creates the repository.
 func (s *stage) startForge(ctx context.Context) (err error) {
 	dir := filepath.Join(s.Lab.Dir, "gitea")
 	if s.screenshots != "" {
@@ -73,15 +75,18 @@ func (s *stage) startForge(ctx context.Context) (err error) {
 	if s.forge, err = gitea.Start(ctx, dir, "stacks"); err != nil {
 		return err
 	}
-	if s.runner, err = s.forge.StartRunner(ctx, s.Lab.Registry+"/"+jobImage); err != nil {
-		return err
-	}
-	s.Say("registry: %s; Gitea repository, with a CI runner: %s", s.Lab.Registry, s.forge.Repository())
+	s.Say("registry: %s; Gitea repository: %s", s.Lab.Registry, s.forge.Repository())
 	if s.repo, err = s.Lab.NewRepo("stacks"); err != nil {
 		return err
 	}
 	s.repo.Author = gitea.User + " <" + gitea.User + "@example.org>"
 	return s.repo.MoveTo(s.forge.CloneURL())
+}
+
+func (s *stage) startRunner(ctx context.Context) (err error) {
+	s.Say("starting a CI runner")
+	s.runner, err = s.forge.StartRunner(ctx, s.Lab.Registry+"/"+jobImage)
+	return err
 }
 
 func (s *stage) startDaemon(ctx context.Context) (err error) {

@@ -205,7 +205,7 @@ func (s *stage) waitForRemoval(ctx context.Context, preview string) error {
 // until waits for cond and logs how long that took.
 func (s *stage) until(ctx context.Context, desc string, cond func() bool) error {
 	start := time.Now()
-	if err := lab.Poll(ctx, waitTimeout, desc, cond); err != nil {
+	if err := lab.Poll(ctx, s.timeout, desc, cond); err != nil {
 		return err
 	}
 	s.Mark("%s, after %.1f s", desc, time.Since(start).Seconds())
@@ -228,22 +228,33 @@ func (s *stage) openPullRequest(ctx context.Context, p pullRequest) (number int,
 // waitForComment waits until the pull request's comment contains every string in want. It returns
 // an error if there is more than one comment.
 func (s *stage) waitForComment(ctx context.Context, number int, desc string, want ...string) error {
+	_, err := s.commentWhen(ctx, number, desc, func(comment string) bool {
+		return !slices.ContainsFunc(want, func(part string) bool { return !strings.Contains(comment, part) })
+	})
+	return err
+}
+
+// commentWhen waits until the pull request's only comment is as wanted, and prints and returns it.
+func (s *stage) commentWhen(ctx context.Context, number int, desc string, wanted func(string) bool) (string, error) {
 	var all []struct {
 		Body string `json:"body"`
 	}
 	err := s.until(ctx, desc, func() bool {
 		err := s.forge.Call(ctx, http.MethodGet, s.forge.RepoPath(fmt.Sprintf("/issues/%d/comments", number)), nil, &all)
-		return err == nil && len(all) > 0 && !slices.ContainsFunc(want, func(part string) bool { return !strings.Contains(all[0].Body, part) })
+		return err == nil && len(all) > 0 && wanted(all[0].Body)
 	})
 	if len(all) > 0 {
 		for line := range strings.Lines(all[0].Body) {
 			s.Say("  > %s", strings.TrimRight(line, "\n"))
 		}
 	}
-	if err == nil && len(all) != 1 {
-		return fmt.Errorf("pull request %d has %d comments", number, len(all))
+	if err != nil {
+		return "", err
 	}
-	return err
+	if len(all) != 1 {
+		return "", fmt.Errorf("pull request %d has %d comments", number, len(all))
+	}
+	return all[0].Body, nil
 }
 
 // merge merges a pull request and waits until the merge commit's status has the given state. The
