@@ -144,7 +144,7 @@ func (s *Server) prepare(ctx context.Context, program string) error {
 		args  []string
 	}{
 		{new(string), []string{"migrate"}},
-		{&s.token, append(create, User, "--email", User+"@example.org", "--admin", "--access-token-scopes", "write:repository,write:issue,write:user")},
+		{&s.token, append(create, User, "--email", User+"@example.org", "--admin", "--access-token-scopes", "write:repository,write:issue,write:user,write:organization")},
 		{&s.BotToken, append(create, Bot, "--email", Bot+"@example.org", "--access-token-scopes", "write:repository,write:issue")},
 	} {
 		var stderr bytes.Buffer
