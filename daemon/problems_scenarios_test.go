@@ -291,6 +291,7 @@ var problemScenarios = map[status.Code]problemScenario{
 	"backup-overdue":  {func(c *problemCluster) { c.backUp(72 * time.Hour) }, freshBackup},
 	"backup-at-risk":  {func(c *problemCluster) { c.backUp(time.Minute).Node = "w1" }, freshBackup},
 	"drill-failed":    {drillWith("no such table"), drillWith("")},
+	"mask-failed":     {maskWith("line 3 failed"), maskWith("")},
 	"restore-running": {restoreIn(swarm.RestoreLoading), restoreIn(swarm.RestoreDone)},
 	"restore-failed":  {restoreIn(swarm.RestoreFailed), restoreIn(swarm.RestoreDone)},
 	"image-at-risk":   {pushedImage("w1"), pushedImage("w1", "w2")},
@@ -299,4 +300,11 @@ var problemScenarios = map[status.Code]problemScenario{
 		c.StateBackups = []swarm.StateBackup{{Target: "s3", Recovering: []swarm.VolumeID{"shop/data"}}}
 	}),
 	"cluster-rehearsal": always(func(c *problemCluster) { c.Rehearsal = true }),
+}
+
+func maskWith(problem string) func(*problemCluster) {
+	return func(c *problemCluster) {
+		freshBackup(c)
+		c.stack().Drills = map[swarm.VolumeID]swarm.DrillHistory{"shop/data": {SeedProblem: problem}}
+	}
 }
