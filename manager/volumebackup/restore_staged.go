@@ -370,7 +370,8 @@ func (t *term) pipeBackup(ctx context.Context, backup swarm.Backup, use func(io.
 func (t *term) verify(ctx context.Context, job *restoreJob) error {
 	policy, settle := *job.service.Backup, verifyTime
 	run := *job
-	if run.Staging.Automatic = job.verifiedLightly(); run.Staging.Automatic && policy.Type != "" { // in place of the health check; see runs.RestoreSpec
+	run.Staging.Automatic = job.verifiedLightly()
+	if run.Staging.Automatic && policy.Type != "" { // in place of the health check; see runs.RestoreSpec
 		policy.Verify.Command = dbdump.Connect(policy.Type)
 	}
 	if job.exits {

@@ -278,7 +278,8 @@ func retryDelay(v previewenv.Volume) time.Duration {
 func wasInterrupted(err error) bool {
 	failure, _ := errors.AsType[seedFailure](err)
 	_, full := errors.AsType[roomError](err)
-	return !full && (failure.kind == swarm.RestoreInterrupted || failure.kind == swarm.RestoreCanceled || wire.Lost(err) || errors.Is(err, store.ErrStale))
+	drillEnded := failure.kind == swarm.RestoreInterrupted || failure.kind == swarm.RestoreCanceled
+	return !full && (drillEnded || wire.Lost(err) || errors.Is(err, store.ErrStale))
 }
 
 // publicReason describes the failure of a fill without quoting a container.

@@ -99,7 +99,9 @@ func printLogs(ctx context.Context, a *cli.App, targets []string, flags logFlags
 		if cannotSearch(err) {
 			err = searchLocally(ctx, client, targets, flags, since, until, printer.Print)
 		}
-		lost := err == nil || errors.Is(err, cli.ErrStreamEnded) || heard && (errors.Is(err, cli.ErrUnreachable) || cli.IsTransient(err))
+		ended := err == nil || errors.Is(err, cli.ErrStreamEnded)
+		unavailable := errors.Is(err, cli.ErrUnreachable) || cli.IsTransient(err)
+		lost := ended || heard && unavailable
 		switch {
 		case ctx.Err() != nil:
 			return nil

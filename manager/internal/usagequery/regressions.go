@@ -192,8 +192,10 @@ func (h *memoryHistory) judge(last, next trend) (level float64, worse bool) {
 		last.rate = h.rate
 	}
 	level, worse = last.isBrokenBy(next)
+	steady := !worse && next.growth < memory.amount/2
+	backToNormal := !next.brief && !memory.exceeds(level, h.normal)
 	switch {
-	case risen && !next.brief && !memory.exceeds(level, h.normal) && !worse && next.growth < memory.amount/2:
+	case risen && backToNormal && steady:
 		*h = memoryHistory{}
 	case risen && last.brief:
 		return level, false
