@@ -152,6 +152,9 @@ var problemScenarios = map[status.Code]problemScenario{
 	"source-suspended":  always(func(c *problemCluster) { c.Sources[0].Suspended = "why" }),
 	"source-removed":    always(func(c *problemCluster) { c.Sources = nil }),
 	"forge-unavailable": always(func(c *problemCluster) { c.Sources[0].Unreported = "no token" }),
+	"refresh-failed": always(func(c *problemCluster) {
+		c.Sources[0].Refreshes = []swarm.StackRefresh{{Stack: "shop", Problem: swarm.RefreshProblem{Text: "no grant", Command: "gitswarm policy ls"}}}
+	}),
 	"files-skipped": always(func(c *problemCluster) {
 		c.Sources[0].Status.PassedOver = []swarm.Finding{{Class: swarm.Warned, File: "old/compose.yaml"}}
 	}),

@@ -28,6 +28,8 @@ type Source struct {
 
 	// PreviewContext is the name of the commit statuses of previews. It is kept, because branch protection refers to it.
 	PreviewContext string `cbor:"520,keyasint,omitempty" json:",omitempty"`
+
+	Refreshes []StackRefresh `cbor:"261,keyasint,omitempty" json:",omitempty"` // the progress of Status.Refresh, by stack
 }
 
 // StatusProgress says which of a source's commit statuses are left to post, so that a new leader continues there.
@@ -111,6 +113,21 @@ type Refresh struct {
 	From     string `cbor:"1,keyasint,omitempty"` // name of the environment; empty if there is no refresh
 	Schedule string `cbor:"2,keyasint,omitempty"` // cron expression
 	TimeZone string `cbor:"3,keyasint,omitempty"` // of Schedule; empty means UTC
+}
+
+// StackRefresh is the progress of the scheduled refreshes of one stack.
+type StackRefresh struct {
+	Stack   StackName      `cbor:"1,keyasint,omitempty"`
+	Setting Refresh        `cbor:"2,keyasint,omitzero"` // another one starts the schedule anew
+	Since   time.Time      `cbor:"3,keyasint,omitzero"` // all scheduled times up to this one have been dealt with
+	Problem RefreshProblem `cbor:"4,keyasint,omitzero"`
+	Blocked bool           `cbor:"5,keyasint,omitempty"` // Problem prevents every run, as opposed to being the result of one
+}
+
+// RefreshProblem is why a stack has not got fresh data.
+type RefreshProblem struct {
+	Text    string `cbor:"1,keyasint,omitempty"`
+	Command string `cbor:"2,keyasint,omitempty"` // the remedy, unless Text has it
 }
 
 // Removal is what one commit took away.

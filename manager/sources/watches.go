@@ -90,7 +90,7 @@ func (s *Watches) syncWatches(ctx context.Context, sources []swarm.Source, watch
 func watchedFields(source swarm.Source) swarm.Source {
 	source.Status, source.Approved = swarm.SourceStatus{}, false
 	source.Reviews, source.Unreviewed, source.Unreported, source.PreviewContext = nil, "", "", ""
-	source.Statuses = swarm.StatusProgress{}
+	source.Statuses, source.Refreshes = swarm.StatusProgress{}, nil
 	return source
 }
 

@@ -37,6 +37,11 @@ var (
 		Meaning: "Commit statuses or pull request features are enabled but do not work.",
 		Remedy:  "Check the API token with `gitswarm source inspect`.",
 	})
+	codeRefreshFailed = define(Definition{
+		Code: "refresh-failed", Kind: "WARN", Severity: Warning,
+		Meaning: "The scheduled refresh of an environment's data has failed, or lacks a grant.",
+		Remedy:  "Fix the cause, and run the suggested command.",
+	})
 	codeCommitRefused = define(Definition{
 		Code: "commit-refused", Kind: "DENY", Severity: Warning, Event: swarm.NewsRefused, Delay: immediately,
 		Meaning: "The newest commit is invalid, or policy denies it.",

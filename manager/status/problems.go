@@ -90,6 +90,7 @@ func (s Snapshot) problems(stacks []Stack) []Problem {
 		s.rereadProblems(),
 		s.skippedFileProblems(),
 		s.forgeProblems(),
+		s.refreshProblems(),
 		s.movedTagProblems(),
 		s.imageUpdateProblems(),
 		s.volumeProblems(),

@@ -37,6 +37,22 @@ func (s Snapshot) forgeProblems() []Problem {
 	return found
 }
 
+// refreshProblems reports the stacks whose scheduled refresh has failed or cannot run.
+func (s Snapshot) refreshProblems() []Problem {
+	var found []Problem
+	for _, source := range s.Sources {
+		for _, r := range source.Refreshes {
+			if r.Problem.Text != "" {
+				found = append(found, Problem{
+					Code: codeRefreshFailed, Stack: r.Stack, Subject: string(r.Stack), Action: commandOnly(r.Problem.Command),
+					Text: "the scheduled refresh from " + r.Setting.From + " does not work: " + r.Problem.Text,
+				})
+			}
+		}
+	}
+	return found
+}
+
 // skippedFileProblems reports, for each source, the files that look like stacks but were skipped.
 func (s Snapshot) skippedFileProblems() []Problem {
 	var found []Problem

@@ -202,6 +202,8 @@ func (ch *change) command(c Command) error {
 		return nil
 	case c.SetPreviewAccess != nil:
 		return ch.setPreviewAccess(*c.SetPreviewAccess)
+	case c.PutRefreshes != nil:
+		return ch.putRefreshes(*c.PutRefreshes)
 	case c.UpdatePreview != nil:
 		return ch.updatePreview(*c.UpdatePreview)
 	case c.NoteInputs != nil:
@@ -219,7 +221,7 @@ func (ch *change) putSource(source swarm.Source) error {
 	}
 	old, known := get[swarm.Source](ch.txn, tableSources, string(source.ID))
 	source.Status, source.Reviews, source.Unreviewed, source.Unreported = old.Status, old.Reviews, old.Unreviewed, old.Unreported
-	source.PreviewContext = old.PreviewContext
+	source.PreviewContext, source.Refreshes = old.PreviewContext, old.Refreshes
 	source.Proposals, source.Statuses = old.Proposals, old.Statuses
 	source.Approved = source.Approved || old.Approved
 	if known {

@@ -93,6 +93,8 @@ type Command struct {
 	SetPreviewAccess *previewenv.AccessUpdate `cbor:"500,keyasint,omitempty"` // operator, or the leader
 	UpdatePreview    *previewenv.Update       `cbor:"501,keyasint,omitempty"` // the leader, or an operator's reset
 
+	PutRefreshes *PutRefreshes `cbor:"261,keyasint,omitempty"` // the leader
+
 	AdoptVolume *AdoptVolume `cbor:"160,keyasint,omitempty"` // operator
 
 	Abandon []copies.Abandonment `cbor:"167,keyasint,omitempty"` // operator; alone, or with DropVolumes

@@ -460,6 +460,8 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.Staging]("Seed"):             previewenv.Level,
 		fieldOf[swarm.DrillHistory]("FailedSeed"):  previewenv.Level,
 		fieldOf[swarm.DrillHistory]("SeedProblem"): previewenv.Level,
+		fieldOf[Command]("PutRefreshes"):           previewenv.Level,
+		fieldOf[swarm.Source]("Refreshes"):         previewenv.Level,
 		fieldOf[swarm.SourceStatus]("Refresh"):     previewenv.Level,
 
 		// These are only in snapshots.

@@ -22,6 +22,9 @@ func (t *term) reconcile(ctx context.Context) error {
 	}
 	view := t.Store.View()
 	targets, err := t.targets(ctx, view)
+	if err == nil { // without all policies, a grant may seem to be missing
+		t.refreshEnvironments(ctx, targets)
+	}
 	errs := []error{err}
 	volumeOf := make(map[swarm.ServiceID]swarm.VolumeID, len(targets))
 	for _, s := range targets {
