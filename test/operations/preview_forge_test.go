@@ -33,7 +33,8 @@ func (f *forge) previewStatus(commit string) (status commitStatus) {
 
 // saysDeployed reports whether the status claims that the URL serves its commit now.
 func (s commitStatus) saysDeployed() bool {
-	return s.State == "success" && strings.HasSuffix(strings.TrimSuffix(s.Description, rollbackWarning), ": deployed")
+	summary, _, _ := strings.Cut(s.Description, ", but ") // see judgeRehearsal
+	return s.State == "success" && strings.HasSuffix(summary, ": deployed")
 }
 
 // previewPart returns what a comment says after the plan.
@@ -106,7 +107,7 @@ func disagreement(text string, got listedPreview, head string) string {
 
 // judgeStatus compares the status of a pull request's commits with `preview ls`.
 func (w *world) judgeStatus(all *verdicts, p *pullRequest, got listedPreview, running []container, stuck exemption) {
-	unsure := cmp.Or(skipIf(p.unsure, noSource), w.skipUnlessFollowing())
+	unsure := cmp.Or(skipIf(p.unsure, noSource), w.skipUnlessFollowing(), w.skipWhileDataIsMissing(p))
 	for _, commit := range p.heads {
 		status := w.forge.previewStatus(commit)
 		pending := unless(status.State != "pending", "%.7s of pull request %d still has %v", commit, p.number, status)

@@ -3,15 +3,21 @@ package operations
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
+	"time"
 )
 
-const rollbackWarning = ", but a rollback would not work"
+const (
+	rollbackWarning     = ", but a rollback would not work"
+	maxRehearsalBackoff = 5 * time.Minute
+)
 
 // rehearsal is what the containers of a preview's rehearsals have done for one commit.
 type rehearsal struct {
 	commit   string
+	optional bool                 // at some time, production has offered it no data
 	steps    map[string]container // the last migration of each identity
 	rejected map[string]bool      // by identity: since then, the old release has failed on the migrated data
 }
@@ -20,7 +26,7 @@ type rehearsal struct {
 func (w *world) noteStarts() {
 	for name, p := range w.previews.expected {
 		if win := w.windowOf(name); win.rehearsal.commit != p.commit || win.rehearsal.steps == nil {
-			win.rehearsal = rehearsal{p.commit, map[string]container{}, map[string]bool{}}
+			win.rehearsal = rehearsal{commit: p.commit, steps: map[string]container{}, rejected: map[string]bool{}}
 		}
 	}
 	for _, c := range w.cluster.previewStarts() {
@@ -49,6 +55,21 @@ func (w *world) failsRehearsal(p *pullRequest) bool {
 	return w.commentSays(p, "The migration failed", "The new release did not become healthy", "could not be rehearsed")
 }
 
+// skipWhileDataIsMissing exempts a pull request whose comment says that its rehearsal waits for data, if production
+// has none to give for a volume. The old release may need one that the commit does not.
+func (w *world) skipWhileDataIsMissing(p *pullRequest) exemption {
+	if !w.commentSays(p, "is waiting** for its data") {
+		return ""
+	}
+	offers := slices.Collect(maps.Values(w.previews.moments[len(w.previews.moments)-1].offers))
+	missing := slices.ContainsFunc(offers, func(o offer) bool { return o.mayFail })
+	if w.previews.missedData && !missing {
+		w.previews.retry = time.Now().Add(maxRehearsalBackoff)
+	}
+	w.previews.missedData = missing
+	return skipIf(missing, "the rehearsal waits for a backup, a grant or a mask")
+}
+
 // judgeRehearsal compares the comment and the status of a pull request with what its migrations and the old release did.
 func (w *world) judgeRehearsal(all *verdicts, p *pullRequest, got listedPreview, running []container, stuck exemption) {
 	want := w.expectedPreview(p.name()).with(got.ownStacks())
@@ -56,12 +77,16 @@ func (w *world) judgeRehearsal(all *verdicts, p *pullRequest, got listedPreview,
 		return
 	}
 	seeded := slices.ContainsFunc(running, func(c container) bool { return c.preview() == p.name() && len(seedRows(c.rows())) > 0 })
+	win := w.windowOf(p.name())
+	win.rehearsal.optional = win.rehearsal.optional || !slices.ContainsFunc(slices.Collect(maps.Values(w.servicesOf(want))), func(s service) bool {
+		return s["image"] == "db" && !w.offerTo(p.name(), s["id"], w.previews.moments[win.since:]).optional
+	})
 	silent := seeded && got.isUp() && !w.commentSays(p, "**Data:**")
 	problem := cmp.Or(unless(!silent, "does not name the preview's data"), w.misreport(p, want))
 	if problem != "" {
 		problem = fmt.Sprintf("the comment on pull request %d %s", p.number, problem)
 	}
-	all.add("rehearsal result", problem, skipIf(p.unsure || want.unsure, noSource), w.skipUnlessFollowing(), stuck)
+	all.add("rehearsal result", problem, skipIf(p.unsure || want.unsure, noSource), w.skipUnlessFollowing(), w.skipWhileDataIsMissing(p), stuck)
 }
 
 func (w *world) misreport(p *pullRequest, want preview) string {
@@ -79,13 +104,14 @@ func (w *world) misreport(p *pullRequest, want preview) string {
 	passed := says("The migration succeeded", "The rollout succeeded", "No migration ran")
 	status, interrupted := w.forge.previewStatus(p.head), want.manual || says("The preview has no data")
 	return cmp.Or(
-		unless(!says("is being rehearsed", "rehearsal of the migration is waiting", "is being loaded") || w.mayLackData(p.name(), want), "has no result"),
+		unless(!says("is being rehearsed", "rehearsal of the migration is waiting", "is being loaded") || says("The preview has no data"), "has no result"),
 		unless(!says("could not be rehearsed"), "says that the commit was refused, which its preview was not"),
 		unless(!says("The new release did not become healthy") || w.outlookOf(want) != mustRun, "blames a release that works"),
 		unless(!says("The migration failed") || failed, "reports a failure, but no migration has failed"),
 		unless(!failed || w.failsRehearsal(p) || interrupted && !passed, "does not report the migration that failed"),
 		unless(!passed || !skipped, "reports a success, but a migration has not run"),
-		unless(!says("**Data:**") || passed || w.failsRehearsal(p) || says("rehears", "has no data"), "has no rehearsal, although the preview has data"),
+		unless(!says("**Data:**") || r.optional || passed || w.failsRehearsal(p) || says("rehears", "has no data"), "has no rehearsal, although the preview has data"),
+		unless(!says("was not rehearsed") || r.optional, "says that there was no data to rehearse on"),
 		unless(!says("A rollback would not work") || rejected, "warns of a rollback, but the old release has not failed"),
 		unless(!rejected || !passed || says("A rollback would not work"), "does not say that the old release has failed"),
 		unless(!unchecked || !says("A rollback would work"), "vouches for a rollback that the migration breaks"),

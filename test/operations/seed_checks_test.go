@@ -155,13 +155,13 @@ func (w *world) checkSeeds(view previewView) {
 	if w.usesSeeds() {
 		w.checkDisks()
 	}
-	for _, name := range sortedKeys(w.previews.expected) {
+	w.previews.lastRest = len(w.previews.moments) - 1
+	for name, win := range w.previews.windows {
 		if p := view.named(name); p.Name == "" {
 			delete(w.previews.windows, name)
-		} else if !p.isUp() || len(view.temporary) > 0 || !w.canPlace() {
-			continue
+		} else if p.isUp() && len(view.temporary) == 0 && w.canPlace() {
+			win.since = w.previews.lastRest
 		}
-		w.windowOf(name).since = len(w.previews.moments) - 1
 	}
 }
 

@@ -75,14 +75,16 @@ func seedKeys(name string, s service, keys object) {
 
 // seeds is the model of the data that previews start with.
 type seeds struct {
-	moments  []moment
-	windows  map[string]*window  // by preview
-	released map[string]bool     // the rows, masked or not, that a grant has ever covered
-	bases    map[string][]string // by the row of a preview: the rows of production that were beside it
-	obsolete map[string]bool     // the rows of previews that a reset must remove
-	prepared map[string]bool     // the maskings whose seeds exist; see masking.String
-	maskings []masking           // those
-	started  []container         // in previews, and not yet judged
+	moments    []moment
+	missedData bool                // when a rehearsal last waited for it
+	lastRest   int                 // its index in moments
+	windows    map[string]*window  // by preview
+	released   map[string]bool     // the rows, masked or not, that a grant has ever covered
+	bases      map[string][]string // by the row of a preview: the rows of production that were beside it
+	obsolete   map[string]bool     // the rows of previews that a reset must remove
+	prepared   map[string]bool     // the maskings whose seeds exist; see masking.String
+	maskings   []masking           // those
+	started    []container         // in previews, and not yet judged
 }
 
 func newSeeds() seeds {
@@ -115,7 +117,7 @@ type window struct {
 func (w *world) windowOf(preview string) *window {
 	preview = strings.TrimSuffix(preview, rehearsalSuffix)
 	if w.previews.windows[preview] == nil {
-		w.previews.windows[preview] = &window{accepted: map[string][]string{}}
+		w.previews.windows[preview] = &window{since: w.previews.lastRest, accepted: map[string][]string{}}
 	}
 	return w.previews.windows[preview]
 }
@@ -248,7 +250,7 @@ func (w *world) isFork(preview string) bool {
 }
 
 // offerTo sums up what some moments offered to the database of a preview. Only a volume that has the
-// same name in production, or that the pull request declares as renamed, must get that one's data.
+// same name in production, or that a commit declares as renamed, must get that one's data.
 func (w *world) offerTo(preview, identity string, moments []moment) (sum offer) {
 	want := w.expectedPreview(strings.TrimSuffix(preview, rehearsalSuffix))
 	enabled := func(m moment) bool { return m.enabled }
@@ -277,6 +279,7 @@ func (w *world) counterparts(p preview, identity string) (certain, possible []st
 	for name, s := range tree.services() {
 		if stack := stackOf(name); s["id"] == identity && s["image"] == "db" {
 			certain = []string{stack + "/" + s["volume"], tree.stacks[stack].was + "/" + s["volume"], stack + "/" + s["was"], s["was"]}
+			certain = append(certain, w.git.successorOf(stack)+"/"+s["volume"])
 		}
 	}
 	for _, id := range slices.Concat(sortedKeys(w.commits), sortedKeys(w.previews.commits)) {
