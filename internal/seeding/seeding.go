@@ -68,12 +68,14 @@ func FindSource(sources []swarm.Source, own swarm.Source, environment string) (s
 }
 
 // Counterpart returns the stack of a source that corresponds to a stack of another environment, or of a pull
-// request: the one with the same or the former name, or else the one from the same directory.
+// request: the one with the same or the former name, or else the one from the same directory. A pull request may
+// also be older than a rename.
 func Counterpart(stacks []swarm.StackRecord, from swarm.SourceID, name, was swarm.StackName, path string) (swarm.StackRecord, bool) {
 	for _, matches := range []func(swarm.StackRecord) bool{
 		func(r swarm.StackRecord) bool { return r.Name == name },
 		func(r swarm.StackRecord) bool { return r.Name == was },
 		func(r swarm.StackRecord) bool { return r.Path == path },
+		func(r swarm.StackRecord) bool { _, had := r.FormerNames[name]; return had },
 	} {
 		for _, r := range stacks {
 			if r.Source == from && r.Preview == nil && !r.Removing && matches(r) {
