@@ -181,6 +181,8 @@ adopt_files() {
 	done
 	adopt_database && adopt_logins "$(matching "$admin" contains "$(list_logins)")" && ask 'ALTER ROLE :"new" SUPERUSER LOGIN' '' "$admin" && set_password "$admin" "$password" || exit
 	PGUSER=$admin
+	# As after a dump. The copy would otherwise consume changes that the publisher keeps for the original.
+	[ -z "$foreign" ] || ask 'UPDATE pg_subscription SET subenabled = false' || exit
 	ask "DROP ROLE $scratch" && expect_login || exit
 	kill -INT $server && wait $server && rm -rf "$work"
 }
