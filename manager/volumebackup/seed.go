@@ -170,6 +170,12 @@ func (t *term) mask(ctx context.Context, job *restoreJob) error {
 	if err != nil {
 		return maskFailure("the service did not start on it", err)
 	}
+	if policy.Type != "" { // a scheduled job could copy original rows into a table that is already masked
+		env = append(env, dbdump.MaskedEnv)
+		if err := t.command(ctx, swarm.ExecRequest{Task: task, Args: dbdump.PauseJobs(policy.Type), Env: env}, nil, io.Discard); err != nil {
+			return maskFailure("the database's scheduled jobs could not be paused", err)
+		}
+	}
 	request := swarm.ExecRequest{Task: task, Args: mask.Command, Env: env}
 	if len(mask.Command) == 0 {
 		request.Args = dbdump.Mask(policy.Type)

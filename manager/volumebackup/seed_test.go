@@ -13,6 +13,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/previewenv"
 	"github.com/gitswarm/gitswarm/internal/seeding"
+	"github.com/gitswarm/gitswarm/manager/internal/dbdump"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -23,6 +24,10 @@ type seedingNodes struct{ *stagingNodes }
 
 func (n seedingNodes) Command(ctx context.Context, request swarm.ExecRequest, input io.Reader, output io.Writer) error {
 	task, _ := n.c.Store.View().Task(request.Task)
+	if slices.Contains(request.Env, dbdump.MaskedEnv) {
+		request.Args = request.Args[len(request.Args)-1:] // the function of a built-in command
+		_ = n.enter(ctx, "masking", request.Args[0])
+	}
 	staged := n.get(stagedKey(task.Node))
 	switch rows, _, _ := strings.Cut(staged, " | log: "); {
 	case request.Args[0] == "mask":
@@ -129,6 +134,15 @@ func TestPreviewsShareOneSeedThatWasLoadedAgainAfterMasking(t *testing.T) {
 		c.want("runs of the mask", c.targetsOf("mask"), "n2")
 		c.want("copies", c.targetsOf(string(swarm.CopySeed)), "n2 n2")
 		c.want("the backup is verified", c.lastBackup().Drill.Ended.IsZero(), false)
+	})
+}
+
+func TestDatabaseIsMaskedAndDumpedWithItsJobsPaused(t *testing.T) {
+	inSeedable(t, masked(swarm.BackupPolicy{Volume: "data", Type: swarm.MariaDB}), seeding.MaskedData, func(c seedable) {
+		c.seed("2", func(b *swarm.Backup) { b.Type = swarm.MariaDB })
+		c.open("pr-1", "git")
+		c.advance(2 * time.Minute)
+		c.want("commands that know of the mask", c.targetsOf("masking"), "pause_jobs mask dump")
 	})
 }
 

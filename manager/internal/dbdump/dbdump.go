@@ -108,6 +108,10 @@ func Compact(kind swarm.DatabaseType) (before, after []string) {
 // ForeignEnv is the variable that tells a restore that its backup may be that of another stack.
 const ForeignEnv = "GITSWARM_FOREIGN=1"
 
+// MaskedEnv is the variable that tells a dump to omit what would reveal the original values of masked rows:
+// MariaDB's row history, and PostgreSQL's subscriptions, which have the publisher's password.
+const MaskedEnv = "GITSWARM_MASKED=1"
+
 // VolumeEnv returns the variable that tells a restore where its volume is mounted.
 func VolumeEnv(paths []string) string { return "GITSWARM_VOLUME_PATHS=" + strings.Join(paths, "\n") }
 

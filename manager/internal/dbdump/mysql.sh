@@ -149,7 +149,7 @@ dump() {
 	if [ -n "$names" ]; then
 		set -- --single-transaction --routines --hex-blob --no-tablespaces
 		! supports --init-command || set -- "$@" --init-command='/*!80000 SET max_execution_time = 0 */'
-		if supports --dump-history && has_history; then
+		if [ -z "${GITSWARM_MASKED-}" ] && supports --dump-history && has_history; then
 			set -- "$@" --dump-history
 			require_timestamp_range || exit
 		fi

@@ -108,7 +108,7 @@ dump() {
 }
 
 # A tablespace's directory does not exist in the empty copy that a restore starts from.
-dump_cluster() { pg_dumpall --no-password --clean --if-exists --no-tablespaces; }
+dump_cluster() { pg_dumpall --no-password --clean --if-exists --no-tablespaces ${GITSWARM_MASKED:+--no-subscriptions}; }
 
 # pg_dumpall drops and creates every role, which fails for the role that runs the restore. Roles
 # precede the databases, so the bulk of the dump is copied without being parsed.
