@@ -59,6 +59,24 @@ func TestSeedHasNoCopyOfMaskedValues(t *testing.T) {
 	}
 }
 
+func TestPausedEventsAreStillDumped(t *testing.T) {
+	for _, name := range []string{"mariadb", "mysql 9"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := servers[name]
+			s.seed += "SET GLOBAL event_scheduler = ON;"
+			c, _ := seeded(t, s)
+			_, err := c.exec(nil, dbdump.PauseJobs(c.kind)...)
+			must(t, err)
+			_, err = c.query("SELECT @@event_scheduler = 'OFF'")
+			must(t, err)
+			if dump, err := c.dump(); err != nil || !bytes.Contains(dump, []byte("EVENT `nightly`")) {
+				t.Errorf("the dump lacks the event; error: %v", err)
+			}
+		})
+	}
+}
+
 // A copy would otherwise take changes from the publisher's slot, which the original then never gets.
 func TestSubscriptionsInAnotherStacksFilesAreDisabled(t *testing.T) {
 	for want, s := range map[string]server{"t": servers["postgres"], "f": servers["postgres"].with(dbdump.ForeignEnv)} {
