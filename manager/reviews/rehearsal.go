@@ -155,7 +155,8 @@ func tablesText(r previewenv.Rehearsal) string {
 	case r.Unobserved:
 		lines = append(lines, "", "PostgreSQL could not be observed throughout, so locks and rewrites may have gone unnoticed.")
 	case r.Observed && len(r.Tables) == 0 && r.Took > 0:
-		lines = append(lines, "No table was rewritten, and none was locked for long enough to be noticed.")
+		lines = append(lines, "No table was rewritten, and none was locked for long enough to be noticed.",
+			"Locks on rows, such as those of a long `UPDATE`, are not measured.")
 	}
 	return strings.TrimSpace(strings.Join(lines, "\n"))
 }

@@ -58,6 +58,14 @@ It serves 'new'.
 	}
 }
 
+func TestCommentWithoutTablesDoesNotRuleOutRowLocks(t *testing.T) {
+	preview := rehearsed()
+	preview.Rehearsal.Tables = nil
+	if _, comment := present(preview, swarm.Review{}, time.Time{}); !strings.Contains(comment, "Locks on rows") {
+		t.Errorf("got:\n%s", comment)
+	}
+}
+
 func TestStatusAndCommentAgreeOnEveryRehearsal(t *testing.T) {
 	type R = previewenv.Rehearsal
 	for _, tc := range []struct {
