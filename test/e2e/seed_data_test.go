@@ -203,9 +203,12 @@ func TestSeededPreviewWithoutRoomLeavesProductionAlone(t *testing.T) {
 		s.run(0, "preview", "apply", "--name", name, "--ref", name)
 		s.until(name+" reports that there is no room", func() bool {
 			s.sql("shop", "INSERT INTO customers (email) SELECT 'new@example.org' FROM generate_series(1, 200)") // a new page
-			return regexp.MustCompile(`room|space`).MatchString(s.run(0, "preview", "inspect", name))
+			state := s.run(0, "preview", "inspect", name)
+			if strings.Contains(state, "ran out of space") {
+				t.Fatalf("the preview has filled the disk that production writes to:\n%s", state)
+			}
+			return strings.Contains(state, "no room")
 		})
-		t.Log(s.run(0, "preview", "inspect", name))
 
 		must(t, ballast.Truncate(0))
 		s.run(0, "preview", "reset", name)
