@@ -18,7 +18,7 @@ import (
 
 // seeds returns the IDs of the seeds in the list of production's copies.
 func (s *plantedShop) seeds() []string {
-	ids := regexp.MustCompile(`seed-[\w-]+`).FindAllString(s.run(0, "backup", "ls", "shop/data"), -1)
+	ids := regexp.MustCompile(`seed-[\w-]+`).FindAllString(s.run(0, "volume", "inspect", "shop/data"), -1)
 	return slices.Compact(slices.Sorted(slices.Values(ids)))
 }
 
@@ -219,7 +219,7 @@ func TestSeededPreviewWithoutRoomLeavesProductionAlone(t *testing.T) {
 	}
 }
 
-func TestStagingIsRefreshedWithMaskedData(t *testing.T) {
+func TestStagingIsRefreshedWithoutOriginals(t *testing.T) {
 	s := newPlantedShop(t, shopFiles(maskedBackup))
 	defer s.watchProduction()()
 	s.deploy(map[string]string{"gitswarm.yaml": `environments:
