@@ -25,7 +25,8 @@ type tableObserver struct {
 	stop func(context.Context, swarm.TaskID) ([]dbdump.TableEffect, error)
 }
 
-// postgresServers returns the temporary preview's running PostgreSQL containers.
+// postgresServers returns the temporary preview's running PostgreSQL containers. One without a named volume has no
+// seed, and may use the image only for its client.
 func (r *rehearsal) postgresServers(ctx context.Context) (servers []swarm.Task) {
 	view := r.Store.View()
 	for _, stack := range r.temporaryStacks(r.key()) {
@@ -36,13 +37,15 @@ func (r *rehearsal) postgresServers(ctx context.Context) (servers []swarm.Task) 
 		for _, task := range view.Tasks(stack.Name) {
 			service, _ := content.Service(task.Service.Name())
 			serves := task.Run == nil && !task.Job && task.Status.State == swarm.TaskHealthy
-			if serves && dbdump.Detect(service) == swarm.Postgres {
+			if serves && dbdump.Detect(service) == swarm.Postgres && slices.ContainsFunc(service.Task.Mounts, isNamedVolume) {
 				servers = append(servers, task)
 			}
 		}
 	}
 	return servers
 }
+
+func isNamedVolume(m swarm.Mount) bool { return m.Kind == swarm.MountVolume && !m.Anonymous() }
 
 // observeTables starts the observers, which run until ctx ends. Without them, the rehearsal still has a result.
 func (r *rehearsal) observeTables(ctx context.Context) (observers []tableObserver) {
