@@ -249,6 +249,9 @@ func (t *term) fillVolume(ctx context.Context, preview previewenv.Preview, f fil
 	}
 	if f.Since = t.Store.Now(); err != nil {
 		f.State, f.Reason = previewenv.LoadFailed, shorten.Bytes(t.publicReason(f, err), maxReasonSize)
+		if failure, _ := errors.AsType[seedFailure](err); failure.kind == seeding.MaskFailed {
+			f.Taken = time.Time{} // the state gives this reason, so a new mask need not wait for a retry
+		}
 	} else if f.State == previewenv.Loading {
 		f.State = previewenv.Seeded
 	}
