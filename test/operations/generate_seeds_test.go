@@ -46,8 +46,10 @@ var seedOperations = []operation{
 	{2, withGit, interrupt + openPull + "\n{pr close|pr force-push} {n}"},
 	{1, withGit, interrupt + openPull + "\ngitswarm preview reset pr-{n}"},
 	{2, withGit, "age-seeds\n" + openPull},
-	{2, withGit, "gitswarm volume {restore|undo} {seed}"},
-	{2, withGit, "gitswarm volume {restore|undo} {seed-volume}"},
+	{1, withGit, "gitswarm volume restore {seed}"},
+	{1, withGit, "gitswarm volume undo {seed}"},
+	{1, withGit, "gitswarm volume restore {seed-volume}"},
+	{1, withGit, "gitswarm volume undo {seed-volume}"},
 }
 
 // wantsSeeds has its own random stream, so that it does not change the sequences without seeds.
@@ -60,7 +62,6 @@ func (g *generator) refreshStaging(seed uint64) {
 	const restore = "gitswarm volume restore {=staged-volume} --mask"
 	if g.value("staged-volume") != "" && g.wantsSeeds(seed) {
 		g.play("commit set {backed-db} mask={1|1|1|bad}")
-		g.play("gitswarm policy grant {git-stack} {masked-data|unmasked-data} {staging|staging|previews}")
 		g.play(restore + "\ngitswarm volume backup {seed-volume}\n" + restore)
 	}
 }

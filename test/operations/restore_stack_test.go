@@ -93,7 +93,7 @@ func (w *world) fromOtherStack(c *command, files string) (copyList, string) {
 	case w.data.histories[source] == nil:
 		return nil, "no database has run on " + source
 	case c.has("--mask"):
-		return w.maskedBackups(source), "the command masks the newest backup of " + source + ", given a grant"
+		return w.maskedBackups(source), "the command masks the newest backup of " + source
 	case strings.Contains(c.stderr, "copying its current data") && !strings.Contains(c.stderr, "using its older backups"):
 		return w.unchanged(source), "the command said that it copies the current data of " + source
 	case w.coversStack(c) && w.isLost(source):

@@ -136,12 +136,13 @@ func (w *world) noteGrant(c *command) {
 	}
 }
 
-// permits reports whether a grant releases the backups of a service to a receiver.
+// permits reports whether a grant releases the backups of a service to a receiver. An administrator's own
+// restore has none, and needs only a mask.
 func (w *world) permits(service, mask, receiver string) bool {
 	granted := func(rule string) bool {
 		return w.dataGrants[service+" "+rule+" "+receiver] || w.dataGrants[stackOf(service)+" "+rule+" "+receiver]
 	}
-	return granted("unmasked-data") || mask != "" && granted("masked-data")
+	return granted("unmasked-data") || mask != "" && (receiver == "" || granted("masked-data"))
 }
 
 // usesSeeds reports whether a commit of main has ever asked for data.
@@ -236,7 +237,7 @@ func (w *world) addOffer(o *offer, id, receiver string, s service, backups copyL
 
 // maskedBackups returns what `volume restore --mask` may give staging.
 func (w *world) maskedBackups(source string) (copies copyList) {
-	for _, rows := range w.offerOf(w.data.nameOf(source), "staging", w.newestBackups()[source]).rows {
+	for _, rows := range w.offerOf(w.data.nameOf(source), "", w.newestBackups()[source]).rows {
 		copies = append(copies, dataCopy{kind: "seed", place: "any node", rows: rows})
 	}
 	return copies
