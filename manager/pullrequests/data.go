@@ -90,10 +90,12 @@ func (a *applier) maskWarnings(m *member) (warnings []swarm.Finding) {
 		return nil
 	}
 	maskOf := func(service swarm.Service) *swarm.MaskPolicy {
-		if service.Backup == nil {
+		if service.Backup == nil || service.Backup.Mask == nil {
 			return nil
 		}
-		return service.Backup.Mask
+		mask := *service.Backup.Mask
+		mask.File = "" // a file that has only moved masks the same
+		return &mask
 	}
 	for _, service := range m.loaded.Stack.WithoutPreStart().Services {
 		deployed, exists := a.deployed[m.Stack].Service(service.Name)

@@ -98,6 +98,8 @@ func TestRenamedVolumesAndChangedMasksOfACommit(t *testing.T) {
 	}}}
 	equal(t, "former volumes", a.formerVolumes(m), map[string]swarm.VolumeID{"db": "shop/old", "files": "blog/files"})
 	equal(t, "warnings for the same mask", len(a.maskWarnings(m)), 0)
+	m.loaded.Stack.Services[0].Backup.Mask.File = "store/mask.sql"
+	equal(t, "warnings for a mask whose file has moved", len(a.maskWarnings(m)), 0)
 	for _, m.loaded.Stack.Services = range [][]swarm.Service{masked("b"), {{Name: "db"}}} {
 		wantParts(t, fmt.Sprint(a.maskWarnings(m)), "differs from the deployed one, which the preview uses")
 	}
