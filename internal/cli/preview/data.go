@@ -97,7 +97,7 @@ func printData(to io.Writer, p control.Preview) {
 	}
 	for _, v := range p.Data {
 		text := map[previewenv.VolumeState]string{
-			previewenv.Loading: "is being loaded", previewenv.Empty: "started empty", previewenv.LoadFailed: "has no data",
+			previewenv.Loading: "is being loaded", previewenv.Empty: "started empty", previewenv.LoadFailed: "is waiting for data",
 		}[v.State]
 		if v.State == previewenv.Seeded {
 			text = fmt.Sprintf("started with the backup of %s from %s (%s, %s)", v.From, v.Taken.UTC().Format(time.RFC3339),

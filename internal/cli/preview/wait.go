@@ -110,7 +110,8 @@ func (w waiter) reload(ctx context.Context, known control.Preview) (control.Prev
 		return p, &cli.ExitError{Code: status.CodeSuperseded, Err: fmt.Errorf("preview %s: %s was superseded by %s", p.Name, own.Short(), current.Short())}
 	}
 	if failed := volumesIn(p, previewenv.LoadFailed); len(failed) > 0 {
-		return p, &cli.ExitError{Code: status.CodeFailed, Err: fmt.Errorf("preview %s has no data: %s", p.Name, failed[0].Reason)}
+		err := fmt.Errorf("preview %s is waiting for data: %s", p.Name, failed[0].Reason)
+		return p, &cli.ExitError{Code: status.CodeFailed, Err: err}
 	}
 	return p, nil
 }
