@@ -140,6 +140,10 @@ func (t *term) awaitService(ctx context.Context, r swarm.Restore, timeout time.D
 	return retryFor(ctx, timeout, func() error {
 		view := t.Store.View()
 		task, found := newestReplica(view, r)
+		crashes := slices.DeleteFunc(view.Tasks(r.Service.Stack()), func(task swarm.Task) bool {
+			crashed := task.Status.State == swarm.TaskFailed && task.Excused == "" && task.Status.Since.After(r.Since)
+			return !crashed || task.Service != r.Service || task.Run != nil || !concerns(r, task)
+		})
 		switch state := task.Status.State; {
 		case !found || task.Job || !t.wantsReplicas(ctx, view, r) || othersLost(view, r):
 			return nil
@@ -147,6 +151,9 @@ func (t *term) awaitService(ctx context.Context, r swarm.Restore, timeout time.D
 			return nil
 		case !state.Live() && task.Excused == "" && task.Status.Since.After(r.Since):
 			return finalError{exitError(task.ID, task.Status)}
+		case len(crashes) >= maxStartFailures: // each is replaced at once, so the newest task never shows it
+			last := slices.MaxFunc(crashes, func(a, b swarm.Task) int { return a.Created.Compare(b.Created) })
+			return finalError{exitError(last.ID, last.Status)}
 		case r.Phase == swarm.RestoreReturning && !nodeReady(view, r.Node): // a failover waits for the end of the restore
 			return finalError{errNodeDown}
 		case state.Live() && nodeReady(view, task.Node):
