@@ -101,6 +101,12 @@ func StateOf(stack swarm.StackRecord) State {
 	return state
 }
 
+// HasFailed reports whether a stack has tried to roll out a content, and will not do so again unless it is retried.
+func HasFailed(stack swarm.StackRecord, content swarm.Digest) bool {
+	quarantined := slices.ContainsFunc(stack.Quarantine, func(q swarm.Quarantined) bool { return q.Content == content })
+	return quarantined || stack.Rollout.Phase == swarm.PhaseFailed && stack.Rollout.To.Content == content
+}
+
 // URLs returns the URLs of the preview. They are known before its images are built.
 func (p Preview) URLs(content func(swarm.Digest) *swarm.Stack) (urls []string) {
 	for _, stack := range p.Stacks {

@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/control"
@@ -23,6 +24,13 @@ func (s *Server) resetPreview(ctx context.Context, in *previewParams) (*body[Don
 	}
 	if err := s.backups().ResetPreview(ctx, swarm.SourceID(preview.Source), preview.Name, access.By(ctx)); err != nil {
 		return nil, err
+	}
+	for _, stack := range s.snapshot(ctx).Stacks { // a commit may have failed on the old rows; its rollout waits for the new ones
+		if slices.Contains(preview.Stacks, string(stack.Name)) && previewenv.HasFailed(stack, stack.Head.Content) {
+			if err := s.Rollouts.Retry(ctx, stack.Name, access.By(ctx)); err != nil {
+				return nil, err
+			}
+		}
 	}
 	return answer(Done{Text: "resetting the data of preview " + in.Name, Stacks: preview.Stacks})
 }

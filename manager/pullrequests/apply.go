@@ -135,8 +135,7 @@ func (a *applier) accept(ctx context.Context, stacks []store.AcceptStack, login 
 			login.Warnings = append(login.Warnings, findingLine(warning))
 		}
 		record, _ := a.Store.View().Stack(stack.Name)
-		failed := slices.ContainsFunc(record.Quarantine, func(q swarm.Quarantined) bool { return q.Content == stack.Head.Content })
-		if failed || record.Rollout.Phase == swarm.PhaseFailed && record.Rollout.To.Content == stack.Head.Content {
+		if previewenv.HasFailed(record, stack.Head.Content) {
 			if err := a.Stacks.Retry(ctx, stack.Name, a.by); err != nil {
 				return err
 			}
