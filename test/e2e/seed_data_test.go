@@ -197,7 +197,7 @@ func TestSeededPreviewWithoutRoomLeavesProductionAlone(t *testing.T) {
 		const left = 30 << 20 // enough for production's writes, but not for another copy of its database
 		var disk unix.Statfs_t
 		must(t, unix.Statfs(ballast.Name(), &disk))
-		must(t, unix.Fallocate(int(ballast.Fd()), 0, 0, int64(disk.Bavail)*int64(disk.Bsize)-left))
+		must(t, unix.Fallocate(int(ballast.Fd()), 0, 0, int64(disk.Bavail)*disk.Bsize-left))
 
 		s.propose(name, nil)
 		s.run(0, "preview", "apply", "--name", name, "--ref", name)

@@ -74,7 +74,7 @@ func (w waiter) awaitRollouts(ctx context.Context, preview control.Preview) erro
 	for preview.DataFrom != "" && sleep.For(waiting, pollInterval) == nil {
 		if _, err := w.reload(waiting, preview); isVerdict(err) {
 			cancel()
-			<-result
+			_ = <-result // it was canceled
 			return err
 		}
 	}
