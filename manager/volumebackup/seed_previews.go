@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -223,12 +224,25 @@ func sourceOf(view *store.View, preview previewenv.Preview, id swarm.VolumeID) s
 		if name == "" || !found {
 			continue
 		}
-		source := ownership.Names(view.VolumeNames()).Resolve(swarm.NewVolumeID(owner.Name, name.Name()))
-		if len(copiesOf(view, source).OfKind(copies.Live, copies.Backup)) > 0 {
-			return source
+		for _, source := range volumesNamed(view.VolumeNames(), owner, name.Name()) {
+			if len(copiesOf(view, source).OfKind(copies.Live, copies.Backup)) > 0 {
+				return source
+			}
 		}
 	}
 	return ""
+}
+
+// volumesNamed returns the volumes of a stack that have or had a name. A pull request may be older than the
+// renames of both the volume and the stack, so the stack's former names count too, after its current one.
+func volumesNamed(names ownership.Names, owner swarm.StackRecord, name string) []swarm.VolumeID {
+	ids := []swarm.VolumeID{names.Resolve(swarm.NewVolumeID(owner.Name, name))}
+	for _, former := range slices.Sorted(maps.Keys(owner.FormerNames)) {
+		if id := names.Resolve(swarm.NewVolumeID(former, name)); names.Owner(id) == owner.Name {
+			ids = append(ids, id)
+		}
+	}
+	return ids
 }
 
 // fillVolume replaces the data of a preview's volume, and records the result. If the plan turns out to be

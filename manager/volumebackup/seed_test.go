@@ -14,6 +14,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/previewenv"
 	"github.com/gitswarm/gitswarm/internal/seeding"
 	"github.com/gitswarm/gitswarm/manager/internal/dbdump"
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -166,6 +167,17 @@ func TestPreviewKeepsItsRowsUntilItIsReset(t *testing.T) {
 		reset()
 		c.wantData("pr-1", previewenv.Empty, "", "nothing")
 	})
+}
+
+func TestOldPullRequestFindsAVolumeThatWasRenamedWithItsStack(t *testing.T) {
+	owner := swarm.StackRecord{Name: "store", FormerNames: map[swarm.StackName]uint64{"shop": 7}}
+	names := ownership.Names{}.Rename("shop/data", "store/pgdata")
+	if found := volumesNamed(names, owner, "data"); !slices.Contains(found, "shop/data") {
+		t.Errorf("found %v, want the renamed volume shop/data", found)
+	}
+	if found := volumesNamed(names, owner, "files"); slices.Contains(found, "shop/files") {
+		t.Errorf("found %v, although shop/files belongs to a new stack with the former name", found)
+	}
 }
 
 func TestPreviewGetsOnlyWhatWasGranted(t *testing.T) {
