@@ -205,7 +205,7 @@ demo-postgres-ha: setup compile ## kill, partition and reboot the primary of exa
 	@go run ./test/chaos -v -scenario postgres-ha -rounds $(ROUNDS) $(if $(SEED),-seed $(SEED))
 
 .PHONY: demo-preview
-demo-preview: setup compile ## pull request previews and migration rehearsals, with a real Gitea (needs root; about 15 minutes; STORY=review|rehearsal, MEGABYTES=500, SCREENSHOTS=docs/images updates the screenshots)
+demo-preview: setup compile ## pull request previews and migration rehearsals, with a real Gitea (needs root; about 10 minutes; STORY=review|rehearsal, MEGABYTES=500, SCREENSHOTS=docs/images updates the screenshots)
 	@scripts/setup $(if $(filter rehearsal,$(STORY)),$(if $(SCREENSHOTS),--browser),--docker --browser)
 	@gitea=$$(scripts/gitea) && PATH="$$gitea:$$PATH" go run ./test/demo/preview \
 		-story '$(STORY)' -screenshots '$(SCREENSHOTS)' $(if $(MEGABYTES),-megabytes $(MEGABYTES))
