@@ -18,6 +18,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/internal/wire"
+	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/status"
@@ -55,6 +56,12 @@ func (m *Controller) ResetPreview(ctx context.Context, source swarm.SourceID, na
 		update := previewenv.Update{Source: source, Name: name, Reset: true}
 		for _, id := range volumes {
 			update.Volumes = append(update.Volumes, previewenv.Volume{ID: id, State: previewenv.Loading, Since: t.Store.Now()})
+		}
+		preview.Data = update.Apply(preview.Record()).Data
+		for _, id := range volumes { // a preview that works must not have to wait for data that cannot come
+			if next, err := t.planFill(ctx, t.Store.View(), preview, id); err != nil || next.State == previewenv.LoadFailed {
+				return cmp.Or(err, failure.Conflict("preview "+name+" was not reset: "+next.Reason, ""))
+			}
 		}
 		_, err = t.propose(ctx, store.Command{By: by, UpdatePreview: &update})
 		return err
@@ -263,7 +270,7 @@ func (t *term) fillVolume(ctx context.Context, preview previewenv.Preview, f fil
 	}
 	if f.Since = t.Store.Now(); err != nil {
 		f.State, f.Reason = previewenv.LoadFailed, shorten.Bytes(t.publicReason(f, err), maxReasonSize)
-		if failure, _ := errors.AsType[seedFailure](err); failure.kind == seeding.MaskFailed {
+		if drill, _ := errors.AsType[seedFailure](err); drill.kind == seeding.MaskFailed {
 			f.Taken = time.Time{} // the state gives this reason, so a new mask need not wait for a retry
 		}
 	} else if f.State == previewenv.Loading {
@@ -293,18 +300,18 @@ func retryDelay(v previewenv.Volume) time.Duration {
 
 // wasInterrupted reports whether another attempt may succeed as things are.
 func wasInterrupted(err error) bool {
-	failure, _ := errors.AsType[seedFailure](err)
+	drill, _ := errors.AsType[seedFailure](err)
 	_, full := errors.AsType[roomError](err)
-	drillEnded := failure.kind == swarm.RestoreInterrupted || failure.kind == swarm.RestoreCanceled
+	drillEnded := drill.kind == swarm.RestoreInterrupted || drill.kind == swarm.RestoreCanceled
 	return !full && (drillEnded || wire.Lost(err) || errors.Is(err, store.ErrStale))
 }
 
 // publicReason describes the failure of a fill without quoting a container.
 func (t *term) publicReason(f fill, err error) string {
-	failure, unprepared := errors.AsType[seedFailure](err)
+	drill, unprepared := errors.AsType[seedFailure](err)
 	public, isPublic := errors.AsType[publicError](err)
 	switch {
-	case failure.kind == seeding.MaskFailed:
+	case drill.kind == seeding.MaskFailed:
 		return maskReason(f, public.text)
 	case isPublic:
 		return fmt.Sprintf("the data of %s was not loaded: %s", cmp.Or(f.From, f.ID).Shown(), public.text)

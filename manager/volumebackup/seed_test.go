@@ -156,6 +156,11 @@ func TestPreviewKeepsItsRowsUntilItIsReset(t *testing.T) {
 		c.open("pr-1", "git")
 		c.wantData("pr-1", previewenv.Seeded, "", "a reviewer's rows")
 
+		c.grant("privileged")
+		c.wantError(c.ResetPreview(c.Context(), "git", "pr-1", "ana"), "needs a grant")
+		c.grant(seeding.MaskedData)
+		c.wantData("pr-1", previewenv.Seeded, "", "a reviewer's rows")
+
 		reset := func() {
 			if err := c.ResetPreview(c.Context(), "git", "pr-1", "ana"); err != nil {
 				c.Fatal(err)
