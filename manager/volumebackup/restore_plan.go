@@ -122,8 +122,11 @@ func (t *term) planStaged(ctx context.Context, view *store.View, l layout, reque
 	if source != volume {
 		job.Staging.Source = source
 	}
-	if job.Node, err = t.currentNode(view, job.Restore); err != nil {
-		return job, err
+	// A preview's commit may add a volume to a service that runs.
+	if isNew := job.copiesSeed && request.AllowPreview && !hasRecord(view, volume); !isNew {
+		if job.Node, err = t.currentNode(view, job.Restore); err != nil {
+			return job, err
+		}
 	}
 	if job.To = request.Node; job.To == "" && nodeReady(view, job.Node) {
 		job.To = job.Node

@@ -185,6 +185,26 @@ func TestOldPullRequestFindsAVolumeThatWasRenamedWithItsStack(t *testing.T) {
 	}
 }
 
+func TestVolumeThatIsAddedToARunningServiceIsSeeded(t *testing.T) {
+	inSeedable(t, masked(dumps()), seeding.MaskedData, func(c seedable) {
+		c.open("pr-1", "git")
+		running := swarm.Task{ID: "old@n2", Service: "pr-1-shop/db", Slot: 1, Node: "n2", Desired: swarm.DesiredRun}
+		running.Status.State = swarm.TaskHealthy
+		c.decide("pr-1-shop", swarm.Decision{Create: []swarm.Task{running}})
+		c.stepDown()
+		defer c.leadWith(func(*store.View, swarm.NodeID, []swarm.VolumeID) []swarm.Task { return nil })() // it does not mount the volume yet
+		c.wantData("pr-1", previewenv.Seeded, "", "masked 1")
+	})
+}
+
+// leadWith leads with another view of the tasks that mount a volume, until stop is called.
+func (c seedable) leadWith(users Users) (stop func()) {
+	ctx, cancel := context.WithCancel(c.Context())
+	done := make(chan error)
+	go func() { done <- c.Lead(ctx, c.loadStack, users) }()
+	return func() { cancel(); <-done }
+}
+
 func TestPreviewGetsOnlyWhatWasGranted(t *testing.T) {
 	inSeedable(t, dumps(), seeding.MaskedData, func(c seedable) {
 		c.open("pr-1", "git")
