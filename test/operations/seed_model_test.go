@@ -237,7 +237,7 @@ func (w *world) addOffer(o *offer, id, receiver string, s service, backups copyL
 
 // maskedBackups returns what `volume restore --mask` may give staging.
 func (w *world) maskedBackups(source string) (copies copyList) {
-	for _, rows := range w.offerOf(w.data.nameOf(source), "", w.newestBackups()[source]).rows {
+	for _, rows := range w.offerOf(w.data.nameOf(source), "", w.newestBackup(source)).rows {
 		copies = append(copies, dataCopy{kind: "seed", place: "any node", rows: rows})
 	}
 	return copies
