@@ -56,6 +56,8 @@ type PreviewVolume struct {
 	Taken  time.Time              `json:"taken,omitzero" required:"false" doc:"when that backup began"`
 	Size   int64                  `json:"size,omitempty" doc:"bytes"`
 	Masked bool                   `json:"masked,omitempty"`
+
+	Problem string `json:"problem,omitempty" doc:"why the application did not start on it when it was reset"`
 }
 
 // PreviewRehearsal is the result of deploying a preview's commit over the running release, on fresh data.

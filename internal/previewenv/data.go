@@ -40,6 +40,9 @@ type Volume struct {
 	Taken  time.Time      `cbor:"7,keyasint,omitzero"`  // when that backup began
 	Size   int64          `cbor:"8,keyasint,omitempty"` // bytes of the seed on disk
 	Masked bool           `cbor:"9,keyasint,omitempty"`
+
+	// Problem is why the application did not start again after a reset. It may quote a container's output.
+	Problem string `cbor:"10,keyasint,omitempty"`
 }
 
 // Volume returns the record of a volume, or the zero value.

@@ -41,7 +41,7 @@ func addPreviewData(p *Preview, snap Snapshot, preview previewenv.Preview) {
 	for _, v := range preview.Data.Volumes {
 		p.Data = append(p.Data, control.PreviewVolume{
 			Volume: ownership.Names(snap.VolumeNames).Of(v.ID).Shown(), State: v.State, Reason: v.Reason,
-			From: v.From.Shown(), Taken: v.Taken, Size: v.Size, Masked: v.Masked,
+			From: v.From.Shown(), Taken: v.Taken, Size: v.Size, Masked: v.Masked, Problem: v.Problem,
 		})
 	}
 	if r := preview.CurrentRehearsal(); r.Phase() != previewenv.NoRehearsal {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/control"
@@ -287,7 +288,7 @@ func (t *term) attemptFill(ctx context.Context, preview previewenv.Preview, f *f
 		}
 	}
 	f.Size = seed.Size
-	return t.restorePreviewVolume(ctx, preview, *f, seed)
+	return t.restorePreviewVolume(ctx, preview, f, seed)
 }
 
 // retryDelay returns how long a volume rests after a failed attempt. It has a size once its seed exists.
@@ -335,16 +336,16 @@ func (t *term) checkStillWanted(ctx context.Context, preview previewenv.Preview,
 }
 
 // restorePreviewVolume restores a seed into a volume of a preview, or empties the volume if the seed is zero.
-func (t *term) restorePreviewVolume(ctx context.Context, preview previewenv.Preview, f fill, seed copies.Copy) error {
-	node, err := t.placeFill(ctx, f, seed)
+func (t *term) restorePreviewVolume(ctx context.Context, preview previewenv.Preview, f *fill, seed copies.Copy) error {
+	node, err := t.placeFill(ctx, *f, seed)
 	if err != nil {
 		return err
 	}
 	staged := make(chan error, 1)
 	r, err := t.beginPlanned(ctx, "", func(ctx context.Context, t *term) (restoreJob, error) {
-		job, err := t.planFillOn(ctx, f, node)
+		job, err := t.planFillOn(ctx, *f, node)
 		job.ended = func(err error) { staged <- err }
-		return job, cmp.Or(t.checkStillWanted(ctx, preview, f), err)
+		return job, cmp.Or(t.checkStillWanted(ctx, preview, *f), err)
 	})
 	if err != nil {
 		return err
@@ -359,7 +360,11 @@ func (t *term) restorePreviewVolume(ctx context.Context, preview previewenv.Prev
 		}
 	}
 	switch r = reload(t.Store.View(), r); {
-	case r.Phase == swarm.RestoreDone: // whether the application works on the data is the preview's state
+	case r.Phase == swarm.RestoreDone:
+		// A rollout has its own verdict on the application.
+		if record, _ := t.Store.View().Stack(r.Service.Stack()); !placement.RolloutPending(record) && !placement.IsRolling(record) {
+			f.Problem, _, _ = strings.Cut(r.Problem, "\n") // the rest is advice for `volume restore`
+		}
 		return nil
 	case r.ID == "", r.Staging.Failure != "":
 		return store.ErrStale

@@ -76,10 +76,36 @@ func TestSeededPreviewFromGrantToReset(t *testing.T) {
 		t.Errorf("the previews are from the runs %s and %s of the mask, and the seeds are %q: want one of each", first, second, seeds)
 	}
 
+	psql := []string{"volume", "open", "shop/data", s.seeds()[0], "--", "psql", "-U", "shop", "-At"}
+	rows, _ := s.cli.RunWith(t.Context(), strings.NewReader("SELECT email FROM customers WHERE id = 7"), psql...)
+	expect(t, "the open seed", rows, "customer7@masked.example")
+
 	s.run(0, "preview", "reset", "pr-1")
 	s.waitForPreview("pr-1", fmt.Sprint("count(*) = ", planted))
 	s.expectMasked("pr-1-shop")
 	s.expectNoLeak("pr-1")
+}
+
+func TestSeededPreviewIsMigratedAgainByAReset(t *testing.T) {
+	s := newPlantedShop(t, shopFiles(maskedBackup))
+	s.grant()
+	migration := func(statement string) map[string]string {
+		step := "      - command: ['psql -qc \"" + statement + "\"']\nvolumes:"
+		return map[string]string{"shop/compose.yaml": strings.Replace(shopFiles(maskedBackup)["shop/compose.yaml"], "\nvolumes:", "\n"+step, 1)}
+	}
+	s.preview(0, "pr-1", nil)
+
+	s.sql("pr-1-shop", "INSERT INTO customers (email) SELECT email FROM customers LIMIT 1")
+	s.preview(2, "pr-1", migration("CREATE UNIQUE INDEX IF NOT EXISTS one_address ON customers (email)"))
+	s.run(0, "preview", "reset", "pr-1")
+	if got := s.sql("pr-1-shop", "SELECT count(*) FROM pg_indexes WHERE indexname = 'one_address'"); got != "1" {
+		t.Errorf("the commit that failed on a reviewer's row was not deployed by the reset")
+	}
+
+	// The preview has this table, so only its rehearsal fails.
+	s.sql("pr-1-shop", "CREATE TABLE by_hand ()")
+	s.preview(2, "pr-1", migration("TABLE by_hand"))
+	expect(t, "a reset whose migration fails", s.run(2, "preview", "reset", "pr-1", "--timeout", "2m"), "web.pre_start[2] failed")
 }
 
 func TestSeededPreviewIgnoresThePullRequestsMask(t *testing.T) {

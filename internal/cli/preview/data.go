@@ -17,6 +17,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/previewenv"
 	"github.com/gitswarm/gitswarm/internal/util/bytesize"
+	"github.com/gitswarm/gitswarm/manager/status"
 )
 
 func resetCommand(a *cli.App) *cobra.Command {
@@ -50,6 +51,11 @@ func reset(ctx context.Context, a *cli.App, path string, query url.Values, timeo
 	}
 	if p, err = w.poll(ctx, p, loading); err != nil {
 		return err
+	}
+	for _, v := range p.Data { // a migration that fails outside a rollout is retried indefinitely
+		if v.Problem != "" {
+			return &cli.ExitError{Code: status.CodeFailed, Err: fmt.Errorf("preview %s: %s", p.Name, v.Problem)}
+		}
 	}
 	if err := w.awaitRollouts(ctx, p); err != nil {
 		return err
