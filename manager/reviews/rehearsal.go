@@ -206,11 +206,11 @@ func checksText(checks []previewenv.Check) string {
 		case check.Failed:
 			text = "did not keep running"
 		case check.HealthCheck && asked != "":
-			text = "passed its health check, and answered " + asked + " without a server error"
+			text = "passed its health check, and responded to " + asked + " without a server error"
 		case check.HealthCheck:
 			text = "passed its health check; no request was sent to it"
 		case asked != "":
-			text = "answered " + asked + " without a server error; it has no health check"
+			text = "responded to " + asked + " without a server error; it has no health check"
 		default:
 			text = "kept running; nothing else was checked, because it has no health check and no request was sent to it"
 		}

@@ -50,7 +50,7 @@ It serves 'new'.
 
 **A rollback would work**, as far as a rollout can tell. The running release ('shop' at 'b81e004') was started on the migrated data:
 
-- 'shop/web' passed its health check, and answered 'GET /' without a server error.
+- 'shop/web' passed its health check, and responded to 'GET /' without a server error.
 - 'shop/worker' kept running; nothing else was checked, because it has no health check and no request was sent to it.
 `, "'", "`")
 	if status, comment := present(rehearsed(), swarm.Review{}, time.Time{}); comment != want || status.Text != "pr-7: deployed" {

@@ -28,7 +28,7 @@ const (
 	migrationFailed = `The migration failed:.*web\.pre_start\[0\]. failed`
 	rewritten       = `\*\*rewritten`
 	ordersRewritten = `store_order.*reads and writes for ` + duration + `.*` + rewritten
-	rollbackWorks   = `(?s)A rollback would work.*/web. passed its health check, and answered .GET /.`
+	rollbackWorks   = `(?s)A rollback would work.*/web. passed its health check, and responded to .GET /.`
 	rollbackFails   = `(?s)A rollback would not work.*/web. returned server errors for .GET /.`
 	quotesARow      = `@\w+\.example|is duplicated|Duplicate entry`
 )
