@@ -51,7 +51,7 @@ func (m *Controller) ResetPreview(ctx context.Context, source swarm.SourceID, na
 		}
 		preview, _ := t.Store.View().PreviewEnvironment(source, name)
 		volumes, err := t.previewVolumes(ctx, preview)
-		if err != nil {
+		if err = cmp.Or(err, t.checkUnreplicated(ctx, name, volumes)); err != nil {
 			return err
 		}
 		update := previewenv.Update{Source: source, Name: name, Reset: true}
@@ -67,6 +67,29 @@ func (m *Controller) ResetPreview(ctx context.Context, source swarm.SourceID, na
 		_, err = t.propose(ctx, store.Command{By: by, UpdatePreview: &update})
 		return err
 	})
+}
+
+// checkUnreplicated refuses to reset data that several replicas hold. Its copies would be replaced one at a time,
+// and the others would bring the old rows back.
+func (t *term) checkUnreplicated(ctx context.Context, preview string, volumes []swarm.VolumeID) error {
+	members := map[[2]string]string{} // a service, by stack and quorum group
+	for _, id := range volumes {
+		l, err := t.layoutOf(ctx, t.Store.View(), id)
+		if err != nil {
+			return err
+		}
+		replicated := len(l.copies) > 1 || len(l.wanted.List()) > 1 && l.directories(l.wanted) != nil
+		if at := slices.IndexFunc(l.services, func(s swarm.Service) bool { return s.Quorum != "" }); at >= 0 {
+			group := [2]string{string(l.stack), l.services[at].Quorum}
+			members[group] = cmp.Or(members[group], l.services[at].Name)
+			replicated = replicated || members[group] != l.services[at].Name
+		}
+		if replicated {
+			return failure.Conflict("preview "+preview+" was not reset, because several replicas hold the data of "+id.Shown(),
+				"run `gitswarm preview rm "+preview+"`, and apply it again")
+		}
+	}
+	return nil
 }
 
 // previewVolumes returns the named volumes that a preview's stacks mount or wait for.
