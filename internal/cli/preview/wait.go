@@ -74,7 +74,7 @@ func (w waiter) awaitRollouts(ctx context.Context, preview control.Preview) erro
 	for preview.DataFrom != "" && sleep.For(waiting, pollInterval) == nil {
 		if _, err := w.reload(waiting, preview); isVerdict(err) {
 			cancel()
-			_ = <-result // it was canceled
+			<-result //nolint:errcheck // it was canceled
 			return err
 		}
 	}
