@@ -132,7 +132,9 @@ func (p Preview) CurrentRehearsal() Rehearsal {
 		return Rehearsal{}
 	}
 	current := p.Rehearsal
-	if subject := p.RehearsalSubject(); subject != current.Subject {
+	seededSince := func(v Volume) bool { return v.State == Seeded && v.Since.After(current.Ended) }
+	gotData := current.Migration == NoSeed && slices.ContainsFunc(p.Data.Volumes, seededSince) // as after a grant
+	if subject := p.RehearsalSubject(); subject != current.Subject || gotData {
 		current = Rehearsal{Revision: p.Request.Revision, Subject: subject}
 	}
 	failedEarly := func(s swarm.StackRecord) bool { return !isBuilt(s) && StateOf(s).Phase == Failed }

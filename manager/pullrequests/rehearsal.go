@@ -55,7 +55,7 @@ func (r *rehearsal) run(ctx context.Context) error {
 		return ctx.Err()
 	}
 	if err == nil {
-		r.result.Ended = time.Now().UTC()
+		r.result.Ended = r.Store.Now().UTC()
 		return r.save(ctx, r.result)
 	}
 	cause := obstacle{"another attempt, because the last one could not be completed", err.Error()}
