@@ -70,22 +70,16 @@ func (m *Controller) ResetPreview(ctx context.Context, source swarm.SourceID, na
 }
 
 // checkUnreplicated refuses to reset data that several replicas hold. Its copies would be replaced one at a time,
-// and the others would bring the old rows back.
+// and the others would bring the old rows back. Nor does a restore migrate the members of a quorum group again.
 func (t *term) checkUnreplicated(ctx context.Context, preview string, volumes []swarm.VolumeID) error {
-	members := map[[2]string]string{} // a service, by stack and quorum group
 	for _, id := range volumes {
 		l, err := t.layoutOf(ctx, t.Store.View(), id)
 		if err != nil {
 			return err
 		}
 		replicated := len(l.copies) > 1 || len(l.wanted.List()) > 1 && l.directories(l.wanted) != nil
-		if at := slices.IndexFunc(l.services, func(s swarm.Service) bool { return s.Quorum != "" }); at >= 0 {
-			group := [2]string{string(l.stack), l.services[at].Quorum}
-			members[group] = cmp.Or(members[group], l.services[at].Name)
-			replicated = replicated || members[group] != l.services[at].Name
-		}
-		if replicated {
-			return failure.Conflict("preview "+preview+" was not reset, because several replicas hold the data of "+id.Shown(),
+		if replicated || slices.ContainsFunc(l.services, func(s swarm.Service) bool { return s.Quorum != "" }) {
+			return failure.Conflict("preview "+preview+" was not reset, because volume "+id.Shown()+" is replicated",
 				"run `gitswarm preview rm "+preview+"`, and apply it again")
 		}
 	}
