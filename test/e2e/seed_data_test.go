@@ -76,7 +76,7 @@ func TestSeededPreviewFromGrantToReset(t *testing.T) {
 		t.Errorf("the previews are from the runs %s and %s of the mask, and the seeds are %q: want one of each", first, second, seeds)
 	}
 
-	psql := []string{"volume", "open", "shop/data", s.seeds()[0], "--", "psql", "-U", "shop", "-At"}
+	psql := []string{"volume", "open", "-i", "shop/data", s.seeds()[0], "--", "psql", "-U", "shop", "-At"}
 	rows, _ := s.cli.RunWith(t.Context(), strings.NewReader("SELECT email FROM customers WHERE id = 7"), psql...)
 	expect(t, "the open seed", rows, "customer7@masked.example")
 
