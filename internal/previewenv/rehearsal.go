@@ -146,6 +146,13 @@ func (p Preview) CurrentRehearsal() Rehearsal {
 
 // ReadyToRehearse reports whether a rehearsal is due, and the preview has the images and seeds that it shares with it.
 func (p Preview) ReadyToRehearse() bool {
+	// No rollout begins before the leader has decided what the volumes get. Until then, it looks as if none got a seed.
+	begun := func(s swarm.StackRecord) bool {
+		return s.Healthy.Content != "" || s.Rollout.Phase != swarm.PhaseNone && s.Rollout.Phase != swarm.PhaseWaiting
+	}
+	if len(p.Data.Volumes) == 0 && !slices.ContainsFunc(p.Stacks, begun) {
+		return false
+	}
 	unbuilt := slices.ContainsFunc(p.Stacks, func(s swarm.StackRecord) bool { return !isBuilt(s) })
 	return p.CurrentRehearsal().Phase() == Rehearsing && !unbuilt && len(p.Data.In(Loading)) == 0
 }
