@@ -194,33 +194,77 @@ func (w *world) newestBackups() map[string]copyList {
 }
 
 // offerOf applies the mask and the grants of the commit that production runs. If that is not certain, any may apply.
+// Backups are offered even if no service has `backup:` for them. They then have no mask, and need the grant of
+// the service that mounts the volume: one of its own stack, or else one that uses it as an external volume.
 func (w *world) offerOf(volume, receiver string, backups copyList) (o offer) {
-	st := w.stack(stackOf(volume))
-	_, running, _ := strings.Cut(st.Running, "sha1:")
-	trees := []repository{w.commits[running]}
-	if _, known := trees[0].stacks[st.Name]; !known || !w.atRest(st.Name) || w.hurried != nil || w.production() == "" {
-		o.optional, o.mayFail, trees = true, true, []repository{w.tree}
-		for _, id := range sortedKeys(w.commits) {
-			trees = append(trees, w.commits[id])
+	owner := stackOf(volume)
+	trees, certain := w.treesRunBy(owner)
+	users := servicesIn(trees, owner, certain, func(s service) bool {
+		return s.ownsVolume() && (volume == owner+"/"+s["volume"] || s.has("location") && volume == owner+"/"+s["id"]+"-spare")
+	})
+	if len(backups) > 0 && (len(users) == 0 || !certain) {
+		borrowers, known := w.borrowersOf(volume)
+		users, certain = append(users, borrowers...), certain && known
+	}
+	configured := slices.ContainsFunc(users, volumeUser.hasBackups)
+	o.optional = !certain || len(users) == 0 || !configured && len(backups.certain()) == 0
+	o.mayFail = !certain
+	for _, u := range users {
+		if u.hasBackups() {
+			w.addOffer(&o, u.id, receiver, u.service["mask"], backups)
+		} else if len(backups) > 0 && (!configured || !certain) {
+			w.addOffer(&o, u.id, receiver, "", backups)
 		}
 	}
-	backedUp := false
-	for _, tree := range trees {
-		for name, s := range tree.services() {
-			id := st.Name + strings.TrimPrefix(name, stackOf(name))
-			isOwner := s["volume"] == strings.TrimPrefix(volume, st.Name+"/") || s.has("location") && volume == st.Name+"/"+s["id"]+"-spare"
-			if s.hasBackups() && isOwner && (id == name || len(trees) > 1) {
-				backedUp = true
-				w.addOffer(&o, id, receiver, s, backups)
-			}
-		}
-	}
-	o.optional = o.optional || !backedUp
 	return o
 }
 
-func (w *world) addOffer(o *offer, id, receiver string, s service, backups copyList) {
-	mask := s["mask"]
+// volumeUser is a service that mounts a volume.
+type volumeUser struct {
+	service
+	id string
+}
+
+// treesRunBy returns the commit that a stack runs, or all commits if that is not certain.
+func (w *world) treesRunBy(stack string) (trees []repository, certain bool) {
+	_, running, _ := strings.Cut(w.stack(stack).Running, "sha1:")
+	if _, known := w.commits[running].stacks[stack]; known && w.atRest(stack) && w.hurried == nil && w.production() != "" {
+		return []repository{w.commits[running]}, true
+	}
+	trees = []repository{w.tree}
+	for _, id := range sortedKeys(w.commits) {
+		trees = append(trees, w.commits[id])
+	}
+	return trees, false
+}
+
+// servicesIn selects services of a stack. Unless its commit is certain, the stack may have had any name.
+func servicesIn(trees []repository, stack string, certain bool, selects func(service) bool) (users []volumeUser) {
+	for _, tree := range trees {
+		for name, s := range tree.services() {
+			if id := stack + strings.TrimPrefix(name, stackOf(name)); selects(s) && (id == name || !certain) {
+				users = append(users, volumeUser{s, id})
+			}
+		}
+	}
+	return users
+}
+
+// borrowersOf returns the services that may have a volume as an external one, except for replicated ones.
+func (w *world) borrowersOf(volume string) (all []volumeUser, certain bool) {
+	certain = true
+	for _, st := range w.status.Stacks {
+		trees, known := w.treesRunBy(st.Name)
+		users := servicesIn(trees, st.Name, known, func(s service) bool {
+			replicated := s.has("quorum") || s.has("replicas") && s["replicas"] != "1"
+			return !s.ownsVolume() && !replicated && w.data.onDisk(s["volume"]) == w.data.onDisk(volume)
+		})
+		all, certain = append(all, users...), certain && (known || len(users) == 0)
+	}
+	return all, certain
+}
+
+func (w *world) addOffer(o *offer, id, receiver, mask string, backups copyList) {
 	if !w.permits(id, mask, receiver) {
 		o.optional, o.mayFail = o.optional || len(w.dataGrants) > 0, true // it fails if no volume is covered
 		return
