@@ -24,6 +24,7 @@ func (c container) preview() string { return c.env["PREVIEW"] }
 type listedPreview struct {
 	Name, Source, State, Revision, Serving, Why, Password string
 	Stacks, URLs                                          []string
+	Data                                                  []struct{ Volume, State string }
 }
 
 func (p listedPreview) commit() string { return swarm.Revision(p.Revision).Commit() }

@@ -68,6 +68,9 @@ func (w *world) seedOf(volume string) (id string) {
 
 // ageSeeds dates the last use of all seeds back by more than nodes keep them, which would take too long to simulate.
 func (w *world) ageSeeds() {
+	if w.previews != nil {
+		w.awaitPreviews() // after `hurry`, one may be about to use a seed, which renews it
+	}
 	seeds := w.seedsOnDisk()
 	for _, s := range seeds {
 		must(os.Chtimes(s.dir, time.Time{}, time.Now().Add(-swarm.SetAsideFor-time.Hour)))
@@ -107,6 +110,13 @@ func (w *world) judgeSeeds(all *verdicts, view previewView, stuck exemption) {
 func (w *world) seedLeftovers(view previewView) string {
 	if len(view.temporary) > 0 {
 		return fmt.Sprintf("%s still runs on %s", view.temporary[0].id, view.temporary[0].volume)
+	}
+	for _, p := range view.listed { // one that has failed on a volume still loads the others
+		for _, v := range p.Data {
+			if v.State == "loading" {
+				return fmt.Sprintf("%s still loads %s", p.Name, v.Volume)
+			}
+		}
 	}
 	for _, node := range w.nodes {
 		root := os.DirFS(filepath.Join(w.cluster.dataDir(node), "volumes"))
