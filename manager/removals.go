@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/gitswarm/gitswarm/manager/internal/guard"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
@@ -52,7 +53,13 @@ func (r *renderer) guardRemovals(ctx context.Context, p *proposal) error {
 		return err
 	}
 
-	verdict := policy.JudgeDeletions(d)
+	added, err := r.countAddedSinceAsking(ctx, p)
+	if err != nil {
+		return err
+	}
+	whole := d
+	whole.Existing -= added
+	verdict := policy.JudgeDeletions(whole)
 	if verdict.Answer != swarm.Ask {
 		p.removals = swarm.Removal{At: r.now(), Stacks: len(d.Stacks), Services: len(d.Services)}
 		return nil
@@ -319,9 +326,52 @@ func (r *renderer) countServices(ctx context.Context, p *proposal) (n int, err e
 		if err != nil {
 			return 0, err
 		}
-		if stack != nil {
-			n += len(stack.WithoutPreStart().Services)
-		}
+		n += serviceCount(stack)
 	}
 	return n, nil
+}
+
+// countAddedSinceAsking counts the services that the source has gained while a proposal's removals have waited for
+// approval. Every commit and retry judges them again, and must not release them because their share has shrunk.
+func (r *renderer) countAddedSinceAsking(ctx context.Context, p *proposal) (n int, _ error) {
+	var asked []time.Time
+	for _, record := range p.removed {
+		if pendingPlan(record) != "" && record.Head.Content == "" {
+			asked = append(asked, record.Problem.Since)
+		}
+	}
+	if len(asked) == 0 {
+		return 0, nil
+	}
+	since := slices.MinFunc(asked, time.Time.Compare)
+	for _, record := range p.view.Stacks() {
+		unchanged := record.Rollout.To.Content == record.Accepted.Content && record.Rollout.Began.Before(since)
+		if record.Source != p.source.ID || record.Removing || unchanged {
+			continue
+		}
+		now, errNow := r.deployed(ctx, p.view, record)
+		then, errThen := r.content(ctx, healthyBefore(record, since).Content)
+		if err := errors.Join(errNow, errThen); err != nil {
+			return 0, err
+		}
+		n += max(serviceCount(now)-serviceCount(then), 0)
+	}
+	return n, nil
+}
+
+// healthyBefore returns the revision of the last successful rollout that began before a time, if history still has it.
+func healthyBefore(record swarm.StackRecord, at time.Time) swarm.Rendered {
+	for _, ended := range record.History {
+		if ended.Phase == swarm.PhaseHealthy && ended.Began.Before(at) {
+			return ended.To
+		}
+	}
+	return swarm.Rendered{}
+}
+
+func serviceCount(stack *swarm.Stack) int {
+	if stack == nil {
+		return 0
+	}
+	return len(stack.WithoutPreStart().Services)
 }

@@ -74,3 +74,31 @@ func TestRolledBackRenameIsNoRemoval(t *testing.T) {
 		})
 	}
 }
+
+func TestAddedServicesDoNotReleaseARemoval(t *testing.T) {
+	services := func(names ...string) string {
+		text := "services:\n"
+		for _, name := range names {
+			text += "  " + name + ": {image: REGISTRY/web:1, deploy: {update_config: {monitor: 0s}}}\n"
+		}
+		return text
+	}
+	for name, grown := range map[string]string{"to another stack": "blog", "with a new stack": "wiki"} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t)
+			s.image("1")
+			s.push(map[string]string{"shop/compose.yaml": services("cart"), "blog/compose.yaml": services("a")})
+			s.healthy("blog")
+			s.healthy("shop")
+			s.pushAndSync(map[string]string{"shop/compose.yaml": "", grown + "/compose.yaml": services("a", "b", "c", "d", "e")})
+			plan := s.asks("shop", "1 of 2 services")
+			s.healthy(swarm.StackName(grown))
+
+			s.pushAndSync(map[string]string{"docs/compose.yaml": services("site")})
+			s.healthy("docs")
+			if record := s.record("shop"); pendingPlan(record) != plan {
+				t.Errorf("shop no longer waits for %s: removing %v, problem %+v", plan, record.Removing, record.Problem)
+			}
+		})
+	}
+}
