@@ -69,3 +69,13 @@ func (h *handovers) revoked(dropped, wanted []claim) (claim, bool) {
 	}
 	return claim{}, false
 }
+
+// mayComplete is false for a move whose receiver has failed, and whose newest commit no longer asks for the claim.
+// Such a commit is no fix, so nothing is gained by waiting until it is approved or built.
+func (h *handovers) mayComplete(m move) bool {
+	receiver := h.record(m.to.service.Stack())
+	if !rolloutFailed(receiver) || receiver.Rollout.Withdrawn || receiver.Head.Content == "" {
+		return true
+	}
+	return slices.ContainsFunc(h.wanted(receiver.Name, h.content(receiver.Head)), m.to.overlaps)
+}

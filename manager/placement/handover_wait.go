@@ -124,7 +124,7 @@ func (h *handovers) awaitedReceivers(dropped, wanted []claim, next *swarm.Stack)
 		return stays && (slices.Contains(leftOver, c) || replicas == 0 && !old.Mode.PerNode())
 	})
 	moves := h.outgoing(dropped...)
-	if c, revoked := h.revoked(dropped, wanted); revoked && len(moves) == 0 {
+	if c, revoked := h.revoked(dropped, wanted); revoked && !slices.ContainsFunc(moves, h.mayComplete) {
 		why := fmt.Sprintf("%s still serves %s, because a later commit has canceled its move", c.service, c)
 		return []swarm.Handover{{Peer: h.stack.Record.Name, Why: why, Failed: true}}, nil
 	}
