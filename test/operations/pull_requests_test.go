@@ -14,9 +14,11 @@ import (
 
 const idleTimeout = time.Minute
 
+// previewSetting sets a limit that no sequence reaches. Whether one that is reached refuses a preview would depend
+// on the moment at which the others fall asleep.
 func previewSetting(r repository) string {
 	return `pull_requests: {comment: true, preview: true, filter: [-draft, "-label:skip"]}
-previews: {host: "{name}.{host}", idle: 1m, overrides: [preview.yaml]` + map[bool]string{true: ", data: production"}[r.data] + "}\n"
+previews: {max: 100, host: "{name}.{host}", idle: 1m, overrides: [preview.yaml]` + map[bool]string{true: ", data: production"}[r.data] + "}\n"
 }
 
 func hasPreviews(header string) bool { return strings.Contains(header, " previews") }
