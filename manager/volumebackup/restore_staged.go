@@ -167,7 +167,7 @@ func noRoom(r swarm.Restore, text string) error {
 // lowOnSpace returns an error if r prepares or copies a seed on a node that is low on disk space.
 func lowOnSpace(view *store.View, r swarm.Restore) error {
 	if node, _ := view.Node(r.To); r.Staging.Seed != "" && node.Description.LowSpace != "" {
-		return noRoom(r, fmt.Sprintf("there is no room for it, because node %s is low on disk space", hostname(view, r.To)))
+		return noRoom(r, fmt.Sprintf("not enough disk space: node %s is low on space", hostname(view, r.To)))
 	}
 	return nil
 }

@@ -80,7 +80,7 @@ type seedFailure struct {
 func (e seedFailure) Unwrap() error { return e.error }
 
 // obtainSeed returns a seed, and prepares it unless a node has it. One seed is prepared at a time, preferably on
-// the given node. Its preparation goes on if ctx ends, because others may need it too.
+// the given node. Its preparation continues if ctx ends, because others may need it too.
 func (t *term) obtainSeed(ctx context.Context, r recipe, near swarm.NodeID) (copies.Copy, error) {
 	find := func() (copies.Copy, bool) {
 		seeds := t.listCopies(ctx, r.backup.Volume).OfKind(copies.Seed).Usable()

@@ -410,7 +410,7 @@ func (t *term) placeFill(ctx context.Context, f fill, seed copies.Copy) (_ swarm
 		if err == nil && free >= 2*seed.Size && lowOnSpace(t.Store.View(), job.Restore) == nil {
 			return job.To, nil
 		} else if err == nil && full == nil {
-			full = roomError{publicError{text: fmt.Sprintf("there is no room for it: node %s is low on disk space, or has less than %s free",
+			full = roomError{publicError{text: fmt.Sprintf("not enough disk space: node %s is low on space, or has less than %s free",
 				hostname(t.Store.View(), job.To), bytesize.Text(2*seed.Size))}}
 		}
 	}

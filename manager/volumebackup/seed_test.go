@@ -300,7 +300,7 @@ func TestPreviewWithoutRoomSaysSoAndRecovers(t *testing.T) {
 		c.set("n2", "")
 		c.nodes.free.Store(1999)
 		c.open("pr-2", "git")
-		c.wantData("pr-2", previewenv.LoadFailed, "no room", "")
+		c.wantData("pr-2", previewenv.LoadFailed, "not enough disk space", "")
 		c.nodes.free.Store(2000)
 		c.wantData("pr-2", previewenv.Seeded, "", "masked 1")
 	})

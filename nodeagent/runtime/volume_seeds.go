@@ -149,9 +149,9 @@ func (v *volumeStore) checkRoom(size, total int64) error {
 	case !underPressure(disk, total):
 		return nil
 	case free-total >= spaceReserve(disk):
-		return errors.New("no room for a copy of the seed: the node's disk is low on inodes")
+		return errors.New("not enough disk space for a copy of the seed: the node's disk is low on inodes")
 	default:
-		return fmt.Errorf("no room for a copy of the seed: it needs %s, and the node has %s free, of which it keeps %s in reserve",
+		return fmt.Errorf("not enough disk space for a copy of the seed: it needs %s, and the node has %s free, of which it keeps %s in reserve",
 			bytesize.Text(size), bytesize.Text(max(free-(total-size), 0)), bytesize.Text(spaceReserve(disk)))
 	}
 }

@@ -227,13 +227,13 @@ func TestSeededPreviewWithoutRoomLeavesProductionAlone(t *testing.T) {
 
 		s.propose(name, nil)
 		s.run(0, "preview", "apply", "--name", name, "--ref", name)
-		s.until(name+" reports that there is no room", func() bool {
+		s.until(name+" reports that there is not enough disk space", func() bool {
 			s.sql("shop", "INSERT INTO customers (email) SELECT 'new@example.org' FROM generate_series(1, 200)") // a new page
 			state := s.run(0, "preview", "inspect", name)
 			if strings.Contains(state, "ran out of space") {
 				t.Fatalf("the preview has filled the disk that production writes to:\n%s", state)
 			}
-			return strings.Contains(state, "no room")
+			return strings.Contains(state, "not enough disk space")
 		})
 
 		must(t, ballast.Truncate(0))

@@ -358,7 +358,7 @@ func (w *world) previewCommand(c *command) {
 	if c.is("preview apply", "preview extend", "preview rm") {
 		w.notePreviewCommand(c)
 	}
-	if c.is("preview reset") && c.exit != 1 { // unless it is refused, a reset goes on after the command has ended
+	if c.is("preview reset") && c.exit != 1 { // unless it is refused, a reset continues after the command has ended
 		w.noteReset(c.target())
 	}
 	w.label = "preview " + strings.TrimPrefix(c.name, "preview ")
