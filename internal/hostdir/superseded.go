@@ -24,10 +24,12 @@ func (l Claims) supersede(uses []Use, writes func(Claim) bool) (update Update) {
 		inUse := slices.ContainsFunc(l, func(other Claim) bool {
 			return other.Directory() == c.Directory() && other.Slot == c.Slot && !other.Released
 		})
+		mayBeRenamed := !writes(c)
 		continues := func(u Use) bool {
 			next := u.claim()
 			isLater := next.Served && next.Node != c.Node && next.Since.After(c.Since)
-			return isLater && next.Path == c.Path && next.Slot == c.Slot && (next.Service == c.Service || !writes(c))
+			sameFiles := next.Path == c.Path && next.Slot == c.Slot
+			return isLater && sameFiles && (next.Service == c.Service || mayBeRenamed)
 		}
 		superseded := !inUse && (c.Superseded || slices.ContainsFunc(uses, continues))
 		switch {

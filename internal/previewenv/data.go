@@ -61,7 +61,9 @@ func (d Data) In(state VolumeState) []Volume {
 // Awaits reports whether no service may start on a volume of the preview, because its initial data is not there.
 func (p Preview) Awaits(id swarm.VolumeID, exists bool) bool {
 	state := p.Data.Volume(id).State
-	return state == Loading || state == LoadFailed || p.Request.DataFrom != "" && !exists && state != Empty
+	unfinished := state == Loading || state == LoadFailed
+	mayGetData := p.Request.DataFrom != "" && state != Empty
+	return unfinished || mayGetData && !exists
 }
 
 // Update changes what deployments leave as it is in a preview's record.

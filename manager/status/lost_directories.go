@@ -45,9 +45,11 @@ func (s Snapshot) lostDirectoryProblems() (found []Problem) {
 			replicas, _ := r.ReplicasOf(&service)
 			superseded := func(t swarm.Task) bool {
 				gotPast := t.DataNode != refused[id].DataNode || !t.Status.Started.IsZero()
-				return t.Service == id && t.Run == nil && t.Created.After(refused[id].Created) && gotPast
+				isLaterReplica := t.Service == id && t.Run == nil && t.Created.After(refused[id].Created)
+				return isLaterReplica && gotPast
 			}
-			if wanted := replicas > 0 && !r.IsStopped() && !r.Removing; wanted && !slices.ContainsFunc(s.Tasks[r.Name], superseded) {
+			wanted := replicas > 0 && !r.IsStopped() && !r.Removing
+			if wanted && !slices.ContainsFunc(s.Tasks[r.Name], superseded) {
 				found = append(found, s.lostDirectoryProblem(service, refused[id]))
 			}
 		}
@@ -58,7 +60,8 @@ func (s Snapshot) lostDirectoryProblems() (found []Problem) {
 // lacksDirectory reports whether a task could not start away from the node that has its host directories, which is down.
 func (s Snapshot) lacksDirectory(t swarm.Task) bool {
 	refused := !t.Status.State.Live() && t.Status.Cause == swarm.CauseEnvironment && t.Status.Started.IsZero()
-	return t.DataNode != "" && t.Node != t.DataNode && (refused || isUnplaced(t)) && s.NodeState(t.DataNode) == swarm.NodeDown
+	awayFromData := t.DataNode != "" && t.Node != t.DataNode
+	return awayFromData && (refused || isUnplaced(t)) && s.NodeState(t.DataNode) == swarm.NodeDown
 }
 
 func isUnplaced(t swarm.Task) bool {
@@ -74,7 +77,8 @@ func (s Snapshot) abandonedDirectoryProblem(r swarm.StackRecord, task swarm.Task
 	service, _ := content.Service(task.Service.Name())
 	home, options := s.node(task.DataNode), s.adoptOptions(service, task)
 	gaveUp := s.HostDirectories.To(service.DataDirectories()...).AbandonedOn(home.ID)
-	if awaitsData := home.ID != "" && home.Availability != swarm.NodeDrained && !gaveUp; awaitsData || len(options) == 0 {
+	awaitsData := home.ID != "" && home.Availability != swarm.NodeDrained && !gaveUp
+	if awaitsData || len(options) == 0 {
 		return Problem{}, false
 	}
 	return Problem{
@@ -93,7 +97,8 @@ func (s Snapshot) adoptOptions(service swarm.Service, task swarm.Task) (options 
 			commands = append(commands, fmt.Sprintf("gitswarm volume adopt %s --node %s --stack %s",
 				shellwords.Quote(c.Path), s.nodeArgument(node.ID), task.Service.Stack()))
 		}
-		if len(commands) > 0 && node.State == swarm.NodeReady && node.Availability == swarm.NodeActive && service.Fits(&node) {
+		takesTasks := node.State == swarm.NodeReady && node.Availability == swarm.NodeActive
+		if len(commands) > 0 && takesTasks && service.Fits(&node) {
 			text := "Go back to the OLDER files that were abandoned on " + s.Hostname(node.ID)
 			command := strings.Join(slices.Compact(slices.Sorted(slices.Values(commands))), " && ")
 			options = append(options, newOption("adopt", text, commandOnly(command)))

@@ -50,16 +50,18 @@ func (t *term) stage(ctx context.Context, job *restoreJob) error {
 	}
 	t.jobs.Go(func() { stop(t.watchSpace(ctx, watched, reserve)) })
 
-	drill := job.Staging.Drill
-	seeded := job.Staging.Seed != ""
-	databaseFiles := job.backup.Files && job.database() != "" && (!job.Staging.SkipVerify || seeded) && (!drill || job.Staging.Open)
+	drill, seeded, verifies := job.Staging.Drill, job.Staging.Seed != "", !job.Staging.SkipVerify
+	isDatabaseArchive := job.backup.Files && job.database() != ""
+	mayStartServer, getsClients := verifies || seeded, !drill || job.Staging.Open
+	databaseFiles := isDatabaseArchive && mayStartServer && getsClients
+	checksDatabase := databaseFiles && !drill && verifies
 	for _, step := range []struct {
 		phase  swarm.RestorePhase
 		needed bool
 		run    func(context.Context, *restoreJob) error
 	}{
 		{swarm.RestorePreparing, true, t.prepare},
-		{swarm.RestorePreparing, databaseFiles && !drill && !job.Staging.SkipVerify && (t.foreign(job) || job.Staging.Source != ""), t.expectDatabase},
+		{swarm.RestorePreparing, checksDatabase && t.fromElsewhere(job), t.expectDatabase},
 		{swarm.RestorePreparing, databaseFiles && t.foreign(job), t.adoptFiles},
 		{swarm.RestorePreparing, databaseFiles && !t.foreign(job), t.testLogin},
 		{swarm.RestoreHolding, !drill, t.stopVolume},
@@ -67,7 +69,7 @@ func (t *term) stage(ctx context.Context, job *restoreJob) error {
 		{swarm.RestoreLoading, job.directories != nil, t.completeStaged},
 		{swarm.RestoreLoading, databaseFiles, t.keepLogin},
 		{swarm.RestoreVerifying, job.Staging.Open, t.serve}, // ends only with an error
-		{swarm.RestoreVerifying, !job.Staging.SkipVerify, t.verifyMigrated},
+		{swarm.RestoreVerifying, verifies, t.verifyMigrated},
 		{swarm.RestoreVerifying, drill && seeded && job.service.Backup.Mask != nil, t.mask},
 		{swarm.RestoreVerifying, drill && seeded, t.keepSeed},
 	} {
@@ -89,6 +91,9 @@ func (t *term) stage(ctx context.Context, job *restoreJob) error {
 	}
 	return t.enter(ctx, job, swarm.RestoreSwitching)
 }
+
+// fromElsewhere reports whether a job reads the data of another cluster or another volume.
+func (t *term) fromElsewhere(job *restoreJob) bool { return t.foreign(job) || job.Staging.Source != "" }
 
 // enter records the next phase of a job.
 func (t *term) enter(ctx context.Context, job *restoreJob, phase swarm.RestorePhase) error {
