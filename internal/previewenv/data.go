@@ -58,6 +58,16 @@ func (d Data) In(state VolumeState) []Volume {
 	return slices.DeleteFunc(slices.Clone(d.Volumes), func(v Volume) bool { return v.State != state })
 }
 
+// Withheld returns the volumes of a rehearsal that were refused the data which its preview got earlier.
+func (d Data) Withheld(preview Data) []Volume {
+	seeded := preview.In(Seeded)
+	lostAll := len(seeded) > 0 && len(d.In(Seeded)) == 0 // a source may have another name by now
+	return slices.DeleteFunc(d.In(Empty), func(v Volume) bool {
+		lost := lostAll || slices.ContainsFunc(seeded, func(own Volume) bool { return own.From == v.From })
+		return v.Reason == "" || !lost
+	})
+}
+
 // Awaits reports whether no service may start on a volume of the preview, because its initial data is not there.
 func (p Preview) Awaits(id swarm.VolumeID, exists bool) bool {
 	state := p.Data.Volume(id).State

@@ -31,6 +31,7 @@ const (
 	NoRelease       Verdict = "no-release"       // the data's environment runs none of the preview's stacks
 	NotRendered     Verdict = "not-rendered"     // the revision was refused
 	NoSeed          Verdict = "no-seed"          // no volume gets data, so there is nothing to rehearse
+	SeedWithheld    Verdict = "seed-withheld"    // a volume got no seed, although the preview has one; see Data.Withheld
 	Unchanged       Verdict = "unchanged"        // the rollback had nothing to replace
 )
 

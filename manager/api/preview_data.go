@@ -91,6 +91,8 @@ func rehearsalSummary(r previewenv.Rehearsal) string {
 		return "the migration failed in its rehearsal"
 	case r.Migration == previewenv.Unhealthy:
 		return "the commit did not become healthy in its rehearsal"
+	case r.Migration == previewenv.SeedWithheld:
+		return "the commit was not rehearsed, because a volume no longer gets its data"
 	case r.Migration != previewenv.Worked:
 		return "the commit could not be rehearsed"
 	case r.RollbackFails():

@@ -68,7 +68,7 @@ func (r *rehearsal) rehearse(ctx context.Context) (err error) {
 	if err := r.findReleases(ctx); err != nil {
 		return err
 	}
-	if !r.expectsData() {
+	if !r.expectsData(r.Store.View().Grants()) {
 		result.Migration = previewenv.NoSeed
 		return nil
 	}
@@ -91,7 +91,13 @@ func (r *rehearsal) rehearse(ctx context.Context) (err error) {
 		return err
 	}
 	temporary, _ := r.Store.View().PreviewRecord(r.preview.Source, r.name)
-	if result.Data = temporary.Data; result.Migration != previewenv.NotRendered && len(result.Data.In(previewenv.Seeded)) == 0 {
+	result.Data = temporary.Data
+	switch withheld := result.Data.Withheld(r.preview.Data); {
+	case result.Migration == previewenv.NotRendered:
+	case len(withheld) > 0: // what a migration does to an empty volume says nothing
+		result.Migration, result.Why = previewenv.SeedWithheld, withheld[0].Reason
+		result.Steps, result.Tables, result.Logs = nil, nil, ""
+	case len(result.Data.In(previewenv.Seeded)) == 0:
 		result.Migration = previewenv.NoSeed
 	}
 	if result.Baseline == previewenv.Worked && result.Migration == previewenv.Worked {
@@ -120,13 +126,17 @@ func (r *rehearsal) findReleases(ctx context.Context) error {
 	return nil
 }
 
-// expectsData reports whether a new preview would get a seed. The existing one may be older than the grant.
-func (r *rehearsal) expectsData() bool {
-	grants := r.Store.View().Grants()
+// expectsData reports whether a new preview may get a seed, or fail for lack of one. The existing one may be older
+// than the grant, or than the setting.
+func (r *rehearsal) expectsData(grants []swarm.Grant) bool {
+	predatesSetting := len(r.preview.Data.Volumes) == 0
 	for _, release := range r.releases {
 		for _, service := range release.content.Services {
 			id := swarm.NewServiceID(release.record.Name, service.Name)
-			if service.Backup != nil && seeding.Permits(grants, id, seeding.Previews, service.Backup.Mask != nil) {
+			if service.Backup == nil {
+				continue
+			}
+			if predatesSetting || seeding.Permits(grants, id, seeding.Previews, service.Backup.Mask != nil) {
 				return true
 			}
 		}

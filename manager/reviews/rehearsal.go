@@ -31,6 +31,8 @@ func (r Running) withRehearsal(preview result) result {
 		preview.state, preview.summary = Failure, "did not become healthy in its rehearsal"
 	case rehearsal.Migration == previewenv.NotRendered:
 		preview.state, preview.summary = Failure, "could not be rehearsed; run `gitswarm preview inspect` to see why"
+	case rehearsal.Migration == previewenv.SeedWithheld:
+		preview.state, preview.summary = Failure, "its rehearsal got no data; run `gitswarm preview inspect` to see why"
 	case rehearsal.RollbackFails():
 		preview.summary += ", but a rollback would not work"
 	case r.missesRehearsal():
@@ -39,7 +41,7 @@ func (r Running) withRehearsal(preview result) result {
 	return preview
 }
 
-// missesRehearsal reports whether the preview has data that its rehearsal could no longer get.
+// missesRehearsal reports whether the preview has data whose source is gone, so that there is nothing to rehearse on.
 func (r Running) missesRehearsal() bool {
 	return r.Rehearsal.Migration == previewenv.NoSeed && len(r.Data.In(previewenv.Seeded)) > 0
 }
@@ -55,9 +57,13 @@ func (s State) dataParagraphs(preview Running) []string {
 		details = "Run `gitswarm logs " + string(r.Logs) + "` for its output, and " + inspect + " for details."
 	}
 	switch phase := r.Phase(); {
+	case r.Migration == previewenv.SeedWithheld:
+		return []string{dataText(preview.Data, preview.Data), s.withheldText(preview)}
 	case preview.missesRehearsal():
-		return []string{dataText(preview.Data, r.Data), "**The migration was not rehearsed**, because a new preview would get no data. " +
-			"Check the backups and the grants, and then push a commit or apply the preview again."}
+		return []string{
+			dataText(preview.Data, r.Data),
+			"**The migration was not rehearsed**, because the data's environment has no data for this commit's volumes.",
+		}
 	case phase == previewenv.NoRehearsal:
 		return []string{dataText(preview.Data, preview.Data)}
 	case phase == previewenv.Rehearsing:
@@ -68,6 +74,18 @@ func (s State) dataParagraphs(preview Running) []string {
 		return []string{dataText(preview.Data, preview.Data), text}
 	}
 	return []string{dataText(r.Data, preview.Data), migrationText(r, details), tablesText(r), rollbackText(r, details, inspect)}
+}
+
+// withheldText explains why a rehearsal did not get the data that its preview has.
+func (s State) withheldText(preview Running) string {
+	var reasons []string
+	for _, v := range preview.Rehearsal.Data.Withheld(preview.Data) {
+		reasons = append(reasons, "- "+strings.TrimSuffix(v.Reason, ".")+".")
+	}
+	return "**The migration was not rehearsed**, because a volume no longer gets its data:\n\n" +
+		strings.Join(reasons[:min(len(reasons), maxRows)], "\n") + "\n\n" +
+		"Fix that, and then push a commit or apply the preview again. To continue without that data, run " +
+		s.command("reset", preview.Name) + "."
 }
 
 // dataText describes the backups that were loaded, and the volumes that start without one. Times are absolute,

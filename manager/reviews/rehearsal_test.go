@@ -91,6 +91,10 @@ func TestStatusAndCommentAgreeOnEveryRehearsal(t *testing.T) {
 		{func(_ *Running, r *R) { r.Baseline, r.Rollback = previewenv.Unhealthy, "" }, Success, "deployed", "even before the migration"},
 		{func(_ *Running, r *R) { r.Baseline, r.Rollback = previewenv.NotRendered, "" }, Success, "deployed", "A rollback was not checked"},
 		{func(_ *Running, r *R) { r.Migration = previewenv.NoSeed }, Success, "but not rehearsed", "**The migration was not rehearsed**"},
+		{func(_ *Running, r *R) {
+			refused := previewenv.Volume{State: previewenv.Empty, From: "shop/data", Reason: "it needs a grant"}
+			r.Migration, r.Data.Volumes = previewenv.SeedWithheld, []previewenv.Volume{refused}
+		}, Failure, "its rehearsal got no data", "no longer gets its data:\n\n- it needs a grant.\n\nFix that"},
 		{func(_ *Running, r *R) { r.Steps = nil }, Success, "deployed", "**The rollout succeeded** in 20 s"},
 		{func(_ *Running, r *R) { r.Tables, r.Observed, r.Unobserved = nil, false, true }, Success, "deployed", "may have gone unnoticed"},
 		{func(_ *Running, r *R) { r.Tables[0].Name = "a`|\n<!-- state -->" }, Success, "deployed", "| `a????!-- state -->` |"},

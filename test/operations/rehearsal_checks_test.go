@@ -52,7 +52,8 @@ func (w *world) commentSays(p *pullRequest, phrases ...string) bool {
 
 // failsRehearsal reports whether the comment gives a reason for a failed status. judgeRehearsal verifies it.
 func (w *world) failsRehearsal(p *pullRequest) bool {
-	return w.commentSays(p, "The migration failed", "The new release did not become healthy", "could not be rehearsed")
+	return w.commentSays(p, "The migration failed", "The new release did not become healthy", "could not be rehearsed",
+		"no longer gets its data")
 }
 
 // skipWhileDataIsMissing exempts a pull request whose comment says that its rehearsal waits for data, if production
@@ -112,6 +113,8 @@ func (w *world) misreport(p *pullRequest, want preview) string {
 		unless(!passed || !skipped, "reports a success, but a migration has not run"),
 		unless(!says("**Data:**") || r.optional || passed || w.failsRehearsal(p) || says("rehears", "has no data"), "has no rehearsal, although the preview has data"),
 		unless(!says("was not rehearsed") || r.optional, "says that there was no data to rehearse on"),
+		unless(!says("was not rehearsed") || !says("needs a grant", "has no mask") || !status.saysDeployed(),
+			"names a missing grant as the reason for no rehearsal, but the commit has %v", status),
 		unless(!says("A rollback would not work") || rejected, "warns of a rollback, but the old release has not failed"),
 		unless(!rejected || !passed || says("A rollback would not work"), "does not say that the old release has failed"),
 		unless(!unchecked || !says("A rollback would work"), "vouches for a rollback that the migration breaks"),
