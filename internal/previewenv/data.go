@@ -43,6 +43,9 @@ type Volume struct {
 
 	// Problem is why the application did not start again after a reset. It may quote a container's output.
 	Problem string `cbor:"10,keyasint,omitempty"`
+
+	// KeepsData is set with LoadFailed if the volume still has the data that a reset is to replace.
+	KeepsData bool `cbor:"11,keyasint,omitempty"`
 }
 
 // Volume returns the record of a volume, or the zero value.

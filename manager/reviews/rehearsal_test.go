@@ -80,6 +80,10 @@ func TestStatusAndCommentAgreeOnEveryRehearsal(t *testing.T) {
 		{func(p *Running, r *R) {
 			*r, p.State = R{}, previewenv.State{Phase: previewenv.Failed, Cause: previewenv.NoData, Why: "needs a grant"}
 		}, Failure, "has no data", "    needs a grant"},
+		{func(p *Running, r *R) {
+			*r, p.State = R{}, previewenv.State{Phase: previewenv.Failed, Cause: previewenv.NoData, Why: "was not masked"}
+			p.Data.Volumes[0].State, p.Data.Volumes[0].KeepsData = previewenv.LoadFailed, true
+		}, Failure, "its reset failed", "The earlier data remains in `pr-7-shop/data`:\n\n    was not masked"},
 		{func(_ *Running, r *R) {
 			r.Migration, r.Rollback, r.Steps[0].Failed, r.Logs = previewenv.MigrationFailed, "", true, "pr-7-rehearsal-shop"
 		}, Failure, "the migration failed", "failed after 12 s. Run `gitswarm logs pr-7-rehearsal-shop`"},

@@ -7,6 +7,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/previewenv"
+	"github.com/gitswarm/gitswarm/internal/util/prose"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -99,13 +100,31 @@ func (s State) deployment(preview Running, review swarm.Review) result {
 		delay := fmt.Sprintf("still %s after %.0f minutes", stage, timeout.Minutes())
 		return result{Failure, delay, "**The preview is " + delay + ".** Run " + s.command("inspect", preview.Name) + " for details."}
 	case state.Cause == previewenv.NoData:
-		return result{Failure, "has no data; run `gitswarm preview inspect` to see why", "**The preview has no data:**\n\n" + codeBlock(state.Why)}
+		return failedLoad(preview.Data, state.Why)
 	case stage == loadingData:
 		return result{Pending, loadingData, "**The preview's data is being loaded.**"}
 	case state.Phase == previewenv.Building:
 		return result{Pending, "building", "**The preview is being built.**"}
 	}
 	return preview.withRehearsal(s.rollout(preview, review))
+}
+
+// failedLoad returns the result of a preview whose data could not be loaded.
+func failedLoad(data previewenv.Data, why string) result {
+	const inspect = "; run `gitswarm preview inspect` to see why"
+	var kept []string
+	for _, v := range data.In(previewenv.LoadFailed) {
+		if v.KeepsData {
+			kept = append(kept, code(v.ID.Shown()))
+		}
+	}
+	if len(kept) == 0 {
+		return result{Failure, "has no data" + inspect, "**The preview has no data:**\n\n" + codeBlock(why)}
+	}
+	return result{
+		Failure, "its reset failed" + inspect,
+		"**The preview's reset failed** and will be retried. The earlier data remains in " + prose.List(kept, maxRows) + ":\n\n" + codeBlock(why),
+	}
 }
 
 // rollout returns the result of a preview that has its images and data.

@@ -182,6 +182,9 @@ func (t *term) updatePreview(ctx context.Context, preview previewenv.Preview, up
 	if !slices.ContainsFunc(current.Stacks, same) {
 		return store.ErrStale
 	}
+	for i, v := range update.Volumes {
+		update.Volumes[i].KeepsData = v.State == previewenv.LoadFailed && v.Resets > 0 && hasRecord(t.Store.View(), v.ID)
+	}
 	_, err := t.propose(ctx, store.Command{UpdatePreview: &update})
 	return err
 }

@@ -185,6 +185,22 @@ func TestOldPullRequestFindsAVolumeThatWasRenamedWithItsStack(t *testing.T) {
 	}
 }
 
+func TestFailedResetRecordsThatTheRowsRemain(t *testing.T) {
+	inSeedable(t, masked(dumps()), seeding.MaskedData, func(c seedable) {
+		c.open("pr-1", "git")
+		c.wantData("pr-1", previewenv.Seeded, "", "masked 1")
+		c.fail("mask", failedCommand{errors.New("syntax error")})
+		c.seed("2")
+		c.open("pr-2", "git")
+		for name, hasRows := range map[string]bool{"pr-1": true, "pr-2": false} {
+			c.want("error of the reset", c.ResetPreview(c.Context(), "git", name, "ana"), nil)
+			c.wantData(name, previewenv.LoadFailed, "was not masked", "masked 1")
+			preview, _ := c.Store.View().PreviewEnvironment("git", name)
+			c.want(name+" keeps its data", preview.Data.Volumes[0].KeepsData, hasRows)
+		}
+	})
+}
+
 func TestVolumeThatIsAddedToARunningServiceIsSeeded(t *testing.T) {
 	inSeedable(t, masked(dumps()), seeding.MaskedData, func(c seedable) {
 		c.open("pr-1", "git")

@@ -103,15 +103,16 @@ func (w *world) misreport(p *pullRequest, want preview) string {
 		unchecked = unchecked || breaks && w.runsUnchanged(name, s)
 	}
 	passed := says("The migration succeeded", "The rollout succeeded", "No migration ran")
-	status, interrupted := w.forge.previewStatus(p.head), want.manual || says("The preview has no data")
+	notLoaded := says("The preview has no data", "The preview's reset failed")
+	status, interrupted := w.forge.previewStatus(p.head), want.manual || notLoaded
 	return cmp.Or(
-		unless(!says("is being rehearsed", "rehearsal of the migration is waiting", "is being loaded") || says("The preview has no data"), "has no result"),
+		unless(!says("is being rehearsed", "rehearsal of the migration is waiting", "is being loaded") || notLoaded, "has no result"),
 		unless(!says("could not be rehearsed"), "says that the commit was refused, which its preview was not"),
 		unless(!says("The new release did not become healthy") || w.outlookOf(want) != mustRun, "blames a release that works"),
 		unless(!says("The migration failed") || failed, "reports a failure, but no migration has failed"),
 		unless(!failed || w.failsRehearsal(p) || interrupted && !passed, "does not report the migration that failed"),
 		unless(!passed || !skipped, "reports a success, but a migration has not run"),
-		unless(!says("**Data:**") || r.optional || passed || w.failsRehearsal(p) || says("rehears", "has no data"), "has no rehearsal, although the preview has data"),
+		unless(!says("**Data:**") || r.optional || passed || w.failsRehearsal(p) || says("rehears") || notLoaded, "has no rehearsal, although the preview has data"),
 		unless(!says("was not rehearsed") || r.optional, "says that there was no data to rehearse on"),
 		unless(!says("was not rehearsed") || !says("needs a grant", "has no mask") || !status.saysDeployed(),
 			"names a missing grant as the reason for no rehearsal, but the commit has %v", status),
