@@ -235,9 +235,9 @@ func writeVolumes(a *cli.App, w io.Writer, now time.Time, volumes []status.Prote
 func restored(now time.Time, volume status.Protection) string {
 	switch {
 	case volume.NeverRestored && volume.DrillSkipped != "":
-		return "never restored; no automatic drill: " + volume.DrillSkipped
+		return "own backups never restored; no automatic drill: " + volume.DrillSkipped
 	case volume.NeverRestored:
-		return "never restored"
+		return "own backups never restored"
 	case volume.Verified != nil:
 		return cli.Ago(now, *volume.Verified)
 	}

@@ -310,3 +310,9 @@ func TestTheStatusOfAStackShowsTheProblemsOfItsVolumes(t *testing.T) {
 func commit(digits string) swarm.Revision {
 	return swarm.NewRevision("main", digits+strings.Repeat("0", 40-len(digits)))
 }
+
+func TestNeverRestoredRefersToTheVolumesOwnBackups(t *testing.T) {
+	if got := restored(time.Time{}, status.Protection{NeverRestored: true}); got != "own backups never restored" {
+		t.Errorf("got %q, which is false for a volume that was restored from another one", got)
+	}
+}

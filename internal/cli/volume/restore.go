@@ -137,9 +137,9 @@ func runRestore(ctx context.Context, a *cli.App, request restoreRequest, dryRun 
 	case err != nil:
 		return err
 	case dryRun:
-		return a.Show(plan, func(bool) { showRestorePlan(a.Stdout, "would restore", plan, time.Now()) })
+		return a.Show(plan, func(bool) { showRestorePlan(a.Stdout, "would restore", plan, request.Mask, time.Now()) })
 	default:
-		showRestorePlan(a.Stderr, "restoring", plan, time.Now())
+		showRestorePlan(a.Stderr, "restoring", plan, request.Mask, time.Now())
 	}
 	if plan.Copy != nil && plan.Copy.FailoverFrom != "" {
 		failover := failoverRequest{Volume: plan.Volume, Node: plan.Copy.FailoverFrom, DryRun: true}
@@ -200,7 +200,8 @@ func restoreByFailover(ctx context.Context, a *cli.App, plan control.RestorePlan
 
 // showRestored reports a finished restore, which has set aside intact data if replaced names a node.
 func showRestored(ctx context.Context, a *cli.App, r status.Restore, replaced string) {
-	fmt.Fprintf(a.Stdout, "volume %s%s restored from %s\n", r.Volume, ofReplicas(r.Replicas), restoredFrom(r))
+	masked := cli.Pick(r.Seed != "", " (masked)", "") // a user's restore copies a seed only with --mask
+	fmt.Fprintf(a.Stdout, "volume %s%s restored from %s%s\n", r.Volume, ofReplicas(r.Replicas), restoredFrom(r), masked)
 	if replaced != "" {
 		fmt.Fprintf(a.Stderr, "to bring the previous data back within a day, run `%s`\n", undoAdvice(ctx, a, r, replaced))
 	}

@@ -14,9 +14,12 @@ import (
 	"github.com/gitswarm/gitswarm/manager/status"
 )
 
-func showRestorePlan(w io.Writer, verb string, plan control.RestorePlan, now time.Time) {
+func showRestorePlan(w io.Writer, verb string, plan control.RestorePlan, masked bool, now time.Time) {
 	backup, source := plan.Backup, sourceOf(plan)
 	fmt.Fprintf(w, "%s %s on %s from %s\n", verb, plan.Volume+ofReplicas(plan.Replicas), plan.Node, describeSource(plan.Volume, backup, plan.Copy, now))
+	if masked {
+		fmt.Fprintf(w, "the data passes through the mask of %s\n", source)
+	}
 	if plan.Note != "" {
 		fmt.Fprintln(w, plan.Note)
 	}

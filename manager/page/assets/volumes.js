@@ -8,7 +8,7 @@ const describeCopy = (copy, wanted) => (copy ? html`${copy.complete ? "complete"
 export const protectionColumns = {
   "Newest backup": ({ protection }) => describeCopy(protection?.backup, protection?.wantsBackup),
   "Standby copy": ({ protection }) => describeCopy(protection?.standby, protection?.wantsStandby),
-  "Last restored": ({ protection }) => (protection?.neverRestored ? html`never restored${detail(protection.drillSkipped)}` : age(protection?.verified)),
+  "Last restored": ({ protection }) => (protection?.neverRestored ? html`own backups never restored${detail(protection.drillSkipped)}` : age(protection?.verified)),
 };
 
 export function StackVolumes({ stack, changed }) {
