@@ -19,6 +19,7 @@ type volumeCommands interface {
 	MustStop(ctx context.Context, node swarm.NodeID) []string
 	DrainKeepingVolumes(ctx context.Context, node swarm.NodeID, by string) error
 	PlanKeptVolumes(ctx context.Context, node swarm.NodeID, stops []string) []string
+	KeepRunning(ctx context.Context, node swarm.NodeID, stops []string) []string
 	LeftBehind(ctx context.Context, node swarm.NodeID, stops []string) []string
 	AnonymousVolumesOn(ctx context.Context, node swarm.NodeID) (all, stuck []string)
 	PlanDrainMoves(ctx context.Context, node swarm.NodeID, avoid []swarm.NodeID, stops []string) (moves, remaining []string)

@@ -153,6 +153,11 @@ func claims(def *swarm.Service) bool {
 	return mountsVolume(def) || len(def.Task.HostPorts) > 0 || def.MaxPerNode > 0
 }
 
+// KeepsServing reports whether a task stays on its drained node for as long as no other node can take its replica.
+func KeepsServing(def *swarm.Service, t swarm.Task) bool {
+	return t.Status.State == swarm.TaskHealthy && !claims(def)
+}
+
 // mayGo reports whether a task may go for the one that its replica moves to.
 func (s *comparison) mayGo(st *replica, t, keeper *task, first bool) bool {
 	switch {

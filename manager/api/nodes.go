@@ -74,6 +74,7 @@ func (s *Server) getNode(ctx context.Context, in *struct {
 			} else {
 				node.Moves, node.MustStop = s.nodes().PlanDrainMoves(ctx, named.ID, s.nodeIDs(in.With), node.MustStop)
 			}
+			node.KeepRunning = s.nodes().KeepRunning(ctx, named.ID, node.MustStop)
 			node.LeftBehind = s.nodes().LeftBehind(ctx, named.ID, node.MustStop)
 			if !in.KeepVolumes {
 				var stuck []string

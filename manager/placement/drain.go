@@ -55,6 +55,29 @@ func (p *Placer) MustStop(view *store.View, node swarm.NodeID, read func(swarm.S
 	return append(stops, p.unplaceable(view, node, wanted, gone)...)
 }
 
+// KeepRunning returns the entries of stops, from MustStop, whose replicas keep running on the drained node until
+// another one can take them.
+func KeepRunning(view *store.View, node swarm.NodeID, stops []string, read func(swarm.StackName) (reconciler.View, error)) (entries []string) {
+	for _, task := range view.TasksOn(node) {
+		at := slices.IndexFunc(stops, isStopOf(task))
+		if at < 0 || task.Desired > swarm.DesiredRun {
+			continue
+		}
+		stackView, err := read(task.Service.Stack())
+		if err != nil {
+			continue
+		}
+		service, found := restartsAs(stackView, task)
+		data, _ := service.AnonymousData()
+		heldByNode := stops[at] == waitingStop(task, data) || isPinned(view, stackView, service, task)
+		if found && !heldByNode && reconciler.KeepsServing(&service, task) {
+			entries = append(entries, stops[at])
+		}
+	}
+	slices.Sort(entries)
+	return slices.Compact(entries)
+}
+
 // unplaceable returns the replicas that would fit on no other node if all of them left the given
 // node together.
 func (p *Placer) unplaceable(view *store.View, node swarm.NodeID, wanted []scheduler.Wanted, gone map[swarm.TaskID]bool) []string {

@@ -86,19 +86,18 @@ func emptiesNodes(w *world, c *command) (problem string) {
 		replaced := func() bool {
 			return w.countAcrossRename(w.running, service) >= min(w.countAcrossRename(w.before.running, service), w.wanted(service))
 		}
-		usable := func(node string) bool { return !w.data.abandoned[hostDirectory{k.volume, node}] }
-		nowhere := cmp.Or(skipIf(len(active) == 0, "no node is active"),
-			skipIf(!slices.ContainsFunc(active, usable), "every active node has abandoned files of the database"))
+		nowhere := skipIf(len(active) == 0, "no node is active")
+		stays := skipIf(c.warns("leaves these replicas running", service), "the command warned that the replica keeps running")
 		if left() {
 			w.applies("drain")
-		} else if w.applies("drain", nowhere, w.skipInOutage(), skipIf(w.lacksMember(k.group()) || w.sharesWithWaitingMember(k),
+		} else if w.applies("drain", nowhere, stays, w.skipInOutage(), skipIf(w.lacksMember(k.group()) || w.sharesWithWaitingMember(k),
 			"another member of the quorum group is down")) &&
 			!w.eventually(left) {
 			w.fail("drain", "%s still runs on %s", k.replica(), k.node)
 		}
 		if replaced() {
 			w.applies("drain replacement")
-		} else if w.applies("drain replacement", nowhere, w.skipInOutage(), skipIf(c.warnsOfStop(service), "the command warned that the replica stops"),
+		} else if w.applies("drain replacement", nowhere, w.skipInOutage(), skipIf(c.warns("stops these replicas", service), "the command warned that the replica stops"),
 			w.skipInOverlap()) && !w.eventually(replaced) {
 			w.fail("drain replacement", "%s has left %s, and does not run elsewhere", k.replica(), k.node)
 		}
@@ -106,10 +105,10 @@ func emptiesNodes(w *world, c *command) (problem string) {
 	return problem
 }
 
-// warnsOfStop reports whether a drain listed a service among those that cannot run on another node.
-func (c *command) warnsOfStop(service string) bool {
+// warns reports whether a drain listed a service under the warning that has a phrase.
+func (c *command) warns(phrase, service string) bool {
 	return slices.ContainsFunc(strings.Split(c.stderr, "warning:"), func(warning string) bool {
-		return strings.Contains(warning, "stops these replicas") && names(warning, service)
+		return strings.Contains(warning, phrase) && names(warning, service)
 	})
 }
 

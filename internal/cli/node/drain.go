@@ -180,7 +180,8 @@ func confirmDrain(ctx context.Context, a *cli.App, nodes []string, query url.Val
 		}
 		warn("moves these volumes, and stops their services briefly", node.Moves)
 		warn("moves the anonymous volumes of these replicas, and stops them briefly", anonymous)
-		warn("stops these replicas, which cannot run on another node, until "+name+" is back in service", node.MustStop)
+		warn("stops these replicas, which cannot run on another node, until "+name+" is back in service", withoutReplicas(node.MustStop, node.KeepRunning))
+		warn("leaves these replicas running there until another node can take them", node.KeepRunning)
 		warn("has to wait for jobs, quorum groups or copies", node.Waits)
 		warn("leaves the data of these replicas on "+name, node.LeftBehind)
 	}

@@ -113,6 +113,7 @@ type Planner interface {
 // Nodes plans drains, and moves or keeps the volumes of a drained node.
 type Nodes interface {
 	MustStop(ctx context.Context, node swarm.NodeID) []string
+	KeepRunning(ctx context.Context, node swarm.NodeID, stops []string) []string
 	LeftBehind(ctx context.Context, node swarm.NodeID, stops []string) []string
 	AnonymousVolumesOn(ctx context.Context, node swarm.NodeID) (all, stuck []string)
 	PlanDrainMoves(ctx context.Context, node swarm.NodeID, avoid []swarm.NodeID, stops []string) (moves, remaining []string)

@@ -120,8 +120,9 @@ func (Unsupported) Down(context.Context, control.DownRequest, string) (control.D
 	return control.DownResult{}, ErrUnsupported
 }
 
-func (Unsupported) MustStop(context.Context, swarm.NodeID) []string             { return nil }
-func (Unsupported) LeftBehind(context.Context, swarm.NodeID, []string) []string { return nil }
+func (Unsupported) MustStop(context.Context, swarm.NodeID) []string              { return nil }
+func (Unsupported) KeepRunning(context.Context, swarm.NodeID, []string) []string { return nil }
+func (Unsupported) LeftBehind(context.Context, swarm.NodeID, []string) []string  { return nil }
 func (Unsupported) AnonymousVolumesOn(context.Context, swarm.NodeID) (all, stuck []string) {
 	return nil, nil
 }

@@ -38,6 +38,12 @@ func (c *Controller) canKeepVolumes(id swarm.NodeID) bool {
 	return node.Description.Level >= swarm.ComposeLevel && c.store.Speaks(swarm.ComposeLevel)
 }
 
+// KeepRunning lists the replicas in stops, from MustStop, that a drain would leave running.
+func (c *Controller) KeepRunning(ctx context.Context, node swarm.NodeID, stops []string) []string {
+	view := c.store.View()
+	return placement.KeepRunning(view, node, stops, c.state.Viewer(ctx, view))
+}
+
 // LeftBehind lists the replicas that would start without their folders if a node were drained.
 // Those in stops, from MustStop, start on none.
 func (c *Controller) LeftBehind(ctx context.Context, node swarm.NodeID, stops []string) []string {
