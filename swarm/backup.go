@@ -25,6 +25,11 @@ type BackupPolicy struct {
 	Verify      DrillPolicy   `cbor:"13,keyasint,omitzero"`
 
 	Mask *MaskPolicy `cbor:"14,keyasint,omitempty" json:",omitempty"` // nil if the data has no masking
+
+	// Continuous is how far back PostgreSQL can be restored to any point in time; 0 means that it cannot.
+	Continuous time.Duration `cbor:"15,keyasint,omitempty" json:",omitempty"`
+	// BeforeMigrations holds a rollout that runs a migration until the volume has a recovery point.
+	BeforeMigrations bool `cbor:"16,keyasint,omitempty" json:",omitempty"`
 }
 
 // MaskPolicy removes what other environments must not see from a scratch copy of a backup.

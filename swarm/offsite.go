@@ -69,6 +69,9 @@ const (
 	RestoreSnapshot OffsiteTask = "restore snapshot" // atomically create the volume Into from a snapshot
 	PackSnapshot    OffsiteTask = "pack snapshot"    // stream a snapshot as an archive, in volume frames
 	PruneSnapshots  OffsiteTask = "prune snapshots"  // delete the snapshots that are not in Keep, and unreferenced data
+
+	UploadLog  OffsiteTask = "upload log"  // upload PostgreSQL's write-ahead log until the request ends; progress goes in volume frames
+	UploadBase OffsiteTask = "upload base" // upload a base backup of PostgreSQL
 )
 
 // OffsiteRequest asks a node to operate on a backup target. It is secret, and the node never stores
@@ -83,6 +86,8 @@ type OffsiteRequest struct {
 	SizeHint  int64        `cbor:"7,keyasint,omitempty"` // expected size of the object; 0 means unknown
 	Into      VolumeID     `cbor:"8,keyasint,omitempty"`
 	Keep      []string     `cbor:"9,keyasint,omitempty"` // backup IDs
+
+	Window []byte `cbor:"10,keyasint,omitempty" json:",omitempty"` // with UploadLog and UploadBase: the recovery window, as JSON
 }
 
 // OffsiteResponse is the result of an OffsiteRequest.

@@ -126,6 +126,16 @@ type Staging struct {
 
 	// Seed is the AsideCopy.ID of the seed of Restore.Backup. A drill prepares it, and a restore copies it.
 	Seed string `cbor:"64,keyasint,omitempty" json:",omitempty"`
+
+	// Window is the ID of the recovery window that takes the place of a backup. The restored data has the
+	// transactions that had committed by At, according to the database's clock.
+	Window string    `cbor:"70,keyasint,omitempty" json:",omitempty"`
+	At     time.Time `cbor:"71,keyasint,omitzero" json:",omitzero"`
+
+	// UpgradeFrom and UpgradeTo are PostgreSQL's major versions if the staged copy is the volume's own data,
+	// dumped by one version and loaded by another.
+	UpgradeFrom string `cbor:"72,keyasint,omitempty" json:",omitempty"`
+	UpgradeTo   string `cbor:"73,keyasint,omitempty" json:",omitempty"`
 }
 
 // RestoreFailure classifies a failed restore. It is empty for any other cause.

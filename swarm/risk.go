@@ -39,6 +39,8 @@ const (
 	RiskNewLocation      RiskCode = "new-location" // no stack next to a new one has been approved
 	RiskUpgrade          RiskCode = "upgrade"      // another version of gitswarm judged the same files
 	RiskSameChange       RiskCode = "same-change"  // the stack changes together with one that has a risk
+
+	RiskDatabaseUpgrade RiskCode = "database-upgrade" // a database stops while its data is converted to another major version
 )
 
 // Same reports whether two risks differ at most in their text.

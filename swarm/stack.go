@@ -163,6 +163,11 @@ type ImageFacts struct {
 	// Env names the variables that the image sets, sorted. It is empty if they are not known, as for
 	// an image that is built or pushed.
 	Env []string `cbor:"310,keyasint,omitempty" json:",omitempty"`
+
+	// Database, Major and DataDir are what the variables of a database's image declare, such as PG_MAJOR and PGDATA.
+	Database DatabaseType `cbor:"311,keyasint,omitempty" json:",omitempty"`
+	Major    string       `cbor:"312,keyasint,omitempty" json:",omitempty"` // "18", or "11.4" where two numbers name a release series
+	DataDir  string       `cbor:"313,keyasint,omitempty" json:",omitempty"`
 }
 
 // Port is a published port.

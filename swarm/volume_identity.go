@@ -90,6 +90,10 @@ type VolumeCopy struct {
 	MovedTo NodeID      `cbor:"3,keyasint,omitempty"`                   // node to which the volume was moved; if set, these files are stale
 	Project string      `cbor:"4,keyasint,omitempty" json:",omitempty"` // see AssignedVolume
 	Slots   SlotSet     `cbor:"5,keyasint,omitempty" json:",omitempty"` // likewise
+
+	// Postgres lists the PostgreSQL data directories in the volume, sorted. Each entry is a major version, a
+	// space and a relative path, such as "18 18/docker", and ends with a newline.
+	Postgres string `cbor:"6,keyasint,omitempty" json:",omitempty"`
 }
 
 // AsideCopy is data of a volume that its node has set aside, and keeps for SetAsideFor.

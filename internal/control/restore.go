@@ -27,6 +27,17 @@ type RestoreRequest struct {
 	SkipPreStart bool // see swarm.Staging
 	AllowPreview bool // Volume may belong to a preview while From is another volume
 	Mask         bool // the backup of From passes through that volume's masking; see package seeding
+
+	Point Point // in place of Backup and Copy
+}
+
+// Point selects the data of an earlier moment. The zero value selects none.
+type Point struct {
+	Time time.Time
+
+	// BeforeChange is set if Time is when a change began. It is then by the cluster's clock instead of the
+	// database's, and the newest backup from before it will do if no recovery window covers it.
+	BeforeChange bool
 }
 
 // AsideRequest selects data of a volume that nodes have set aside.

@@ -39,6 +39,8 @@ type StackRestoreRequest struct {
 	AllowPreview bool
 	Mask         bool // see RestoreRequest
 	DryRun       bool
+
+	Point Point // in place of ID
 }
 
 // StackRestore describes a restore of all volumes of a stack.

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/continuous"
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -25,6 +26,7 @@ const (
 	Moved   Kind = "moved"   // left on the source node by a move
 	Aside   Kind = "aside"   // deleted or replaced, and kept for swarm.SetAsideFor
 	Backup  Kind = "backup"  // on a node, in a bucket, or both
+	Window  Kind = "window"  // a continuous backup in a bucket, which has the data of any moment up to Taken
 
 	// Seed is a backup that was loaded, and perhaps masked, for other environments to start with. It is listed,
 	// but it is no copy of the volume's own data: see List.WithoutSeeds.
@@ -32,7 +34,7 @@ const (
 )
 
 // kinds orders copies whose data is equally old: the ones that are cheaper to use come first.
-var kinds = []Kind{Live, Found, Standby, Moved, Aside, Backup, Seed}
+var kinds = []Kind{Live, Found, Standby, Moved, Aside, Backup, Window, Seed}
 
 // Defect is a reason not to choose a copy unless a user names it.
 type Defect string
@@ -76,6 +78,7 @@ type Copy struct {
 	Record swarm.KeptVolume
 	Aside  swarm.AsideCopy
 	Backup swarm.Backup
+	Window continuous.Window
 }
 
 // Usable reports whether the copy can be read now, and nothing is known to be wrong with it.
@@ -91,6 +94,7 @@ type State struct {
 	Nodes   []swarm.Node
 	Records []swarm.KeptVolume
 	Backups []swarm.Backup
+	Windows []continuous.Window
 	Targets []swarm.BackupTarget
 	Disks   map[swarm.NodeID]swarm.DiskUsage // optional; gives the copies on nodes their sizes
 

@@ -202,6 +202,11 @@ func (ch *change) command(c Command) error {
 		return nil
 	case c.SetPreviewAccess != nil:
 		return ch.setPreviewAccess(*c.SetPreviewAccess)
+	case c.PutWindow != nil:
+		return ch.putWindow(*c.PutWindow)
+	case c.DropWindow != nil:
+		ch.dropWindow(*c.DropWindow)
+		return nil
 	case c.PutRefreshes != nil:
 		return ch.putRefreshes(*c.PutRefreshes)
 	case c.UpdatePreview != nil:

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
+	"github.com/gitswarm/gitswarm/internal/continuous"
 	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/internal/previewenv"
@@ -92,6 +93,9 @@ type Command struct {
 
 	SetPreviewAccess *previewenv.AccessUpdate `cbor:"500,keyasint,omitempty"` // operator, or the leader
 	UpdatePreview    *previewenv.Update       `cbor:"501,keyasint,omitempty"` // the leader, or an operator's reset
+
+	PutWindow  *continuous.Window `cbor:"510,keyasint,omitempty"` // the leader
+	DropWindow *continuous.Window `cbor:"511,keyasint,omitempty"` // the leader, or an operator; only its key counts
 
 	PutRefreshes *PutRefreshes `cbor:"261,keyasint,omitempty"` // the leader
 

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
+	"github.com/gitswarm/gitswarm/internal/continuous"
 	"github.com/gitswarm/gitswarm/internal/previewenv"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -463,6 +464,20 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[Command]("PutRefreshes"):           previewenv.Level,
 		fieldOf[swarm.Source]("Refreshes"):         previewenv.Level,
 		fieldOf[swarm.SourceStatus]("Refresh"):     previewenv.Level,
+
+		fieldOf[Command]("PutWindow"):                   continuous.Level,
+		fieldOf[Command]("DropWindow"):                  continuous.Level,
+		fieldOf[row]("Window"):                          continuous.Level,
+		fieldOf[swarm.BackupPolicy]("Continuous"):       continuous.Level,
+		fieldOf[swarm.BackupPolicy]("BeforeMigrations"): continuous.Level,
+		fieldOf[swarm.Staging]("Window"):                continuous.Level,
+		fieldOf[swarm.Staging]("At"):                    continuous.Level,
+		fieldOf[swarm.Staging]("UpgradeFrom"):           continuous.Level,
+		fieldOf[swarm.Staging]("UpgradeTo"):             continuous.Level,
+		fieldOf[swarm.ImageFacts]("Database"):           continuous.Level,
+		fieldOf[swarm.ImageFacts]("Major"):              continuous.Level,
+		fieldOf[swarm.ImageFacts]("DataDir"):            continuous.Level,
+		fieldOf[swarm.VolumeCopy]("Postgres"):           continuous.Level,
 
 		// These are only in snapshots.
 		fieldOf[meta]("Audits"):                        swarm.VariablesLevel,

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/go-memdb"
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
+	"github.com/gitswarm/gitswarm/internal/continuous"
 	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/internal/kv"
@@ -69,6 +70,7 @@ type row struct {
 	Segment *changelog.Segment `cbor:"375,keyasint,omitempty"`
 
 	Preview *previewenv.Record `cbor:"500,keyasint,omitempty"`
+	Window  *continuous.Window `cbor:"510,keyasint,omitempty"`
 
 	KV *kv.Record `cbor:"300,keyasint,omitempty"`
 }
@@ -122,6 +124,7 @@ func writeState(to io.Writer, txn *memdb.Txn) error {
 	writeTable(w, txn, tableBackupTargets, func(v *swarm.BackupTarget) row { return row{BackupTarget: v} })
 	writeTable(w, txn, tableStateBackups, func(v *swarm.StateBackup) row { return row{StateBackup: v} })
 	writeTable(w, txn, tablePreviews, func(v *previewenv.Record) row { return row{Preview: v} })
+	writeTable(w, txn, tableWindows, func(v *continuous.Window) row { return row{Window: v} })
 	writeTable(w, txn, tableChanges, func(v *changelog.Change) row { return row{Change: v} })
 	for _, segment := range archiveIn(txn).segments {
 		w.row(row{Segment: segment})
@@ -374,6 +377,8 @@ func (r row) put(txn *memdb.Txn, tasks *tasks) error {
 		return txn.Insert(tableIssuers, r.Issuer)
 	case r.Receiver != nil:
 		return txn.Insert(tableReceivers, r.Receiver)
+	case r.Window != nil:
+		return txn.Insert(tableWindows, r.Window)
 	case r.Preview != nil:
 		return txn.Insert(tablePreviews, r.Preview)
 	case r.Told != nil:

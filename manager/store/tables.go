@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/go-memdb"
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
+	"github.com/gitswarm/gitswarm/internal/continuous"
 	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/internal/kv"
@@ -137,6 +138,7 @@ func schema() *memdb.DBSchema {
 	table(s, tableAudit, key[numbered]{func(v *numbered) string { return eventKey(v.Number) }})
 	table(s, tableEvents, key[numbered]{func(v *numbered) string { return eventKey(v.Number) }})
 	table(s, tablePreviews, key[previewenv.Record]{func(v *previewenv.Record) string { return previewKey(v.Source, v.Name) }})
+	table(s, tableWindows, key[continuous.Window]{func(v *continuous.Window) string { return backupKey(v.Volume, v.ID) }})
 	addChangeTables(s)
 	addArchiveTables(s)
 
