@@ -37,7 +37,8 @@ func (s *Server) openCopy(w http.ResponseWriter, r *http.Request) {
 	}
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	scratch, err := s.backups().OpenCopy(ctx, s.volumeID(in.Volume), in.Copy, access.By(ctx))
+	request := control.RestoreRequest{Volume: s.volumeID(in.Volume), Copy: in.Copy}
+	scratch, err := s.backups().OpenCopy(ctx, request, access.By(ctx))
 	if err != nil {
 		failure.Refuse(w, s.Explain(err))
 		return

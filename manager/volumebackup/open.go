@@ -52,9 +52,9 @@ type readyCopy struct {
 var errClosed = errors.New("it was closed")
 
 // OpenCopy starts loading a copy of a volume's data, next to its service. The default is the newest backup,
-// or else the data that was set aside last. The caller must remove the result.
-func (m *Controller) OpenCopy(ctx context.Context, volume swarm.VolumeID, id, by string) (control.ScratchCopy, error) {
-	request := control.RestoreRequest{Volume: volume, Copy: id}
+// or else the data that was set aside last. Only Volume, Copy and Point of the request count. The caller must
+// remove the result.
+func (m *Controller) OpenCopy(ctx context.Context, request control.RestoreRequest, by string) (control.ScratchCopy, error) {
 	var opened *openCopy
 	list, err := m.candidates(ctx, request)
 	if err == nil {
@@ -76,7 +76,7 @@ func (m *Controller) OpenCopy(ctx context.Context, volume swarm.VolumeID, id, by
 		})
 	}
 	if err != nil {
-		return nil, fmt.Errorf("open volume %s: %w", m.Store.View().VolumeName(volume).Shown(), err)
+		return nil, fmt.Errorf("open volume %s: %w", m.Store.View().VolumeName(request.Volume).Shown(), err)
 	}
 	return opened, nil
 }

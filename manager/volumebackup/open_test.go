@@ -11,7 +11,7 @@ import (
 
 func (c restorable) open() control.ScratchCopy {
 	c.Helper()
-	opened, err := c.OpenCopy(c.Context(), "shop/data", "", "ana")
+	opened, err := c.OpenCopy(c.Context(), control.RestoreRequest{Volume: "shop/data"}, "ana")
 	if err != nil {
 		c.Fatal(err)
 	}

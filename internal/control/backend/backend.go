@@ -149,7 +149,7 @@ type Backups interface {
 	RefreshTargets(ctx context.Context, volume swarm.VolumeID) error
 	CancelBackup(ctx context.Context, volume swarm.VolumeID, by string) (swarm.Backup, error)
 	OpenBackup(ctx context.Context, volume swarm.VolumeID, id string) (swarm.Backup, io.ReadCloser, error)
-	OpenCopy(ctx context.Context, volume swarm.VolumeID, id, by string) (control.ScratchCopy, error)
+	OpenCopy(ctx context.Context, request control.RestoreRequest, by string) (control.ScratchCopy, error)
 	Verify(ctx context.Context, volume swarm.VolumeID, backup, by string) (swarm.Restore, error)
 	PlanRestore(ctx context.Context, request control.RestoreRequest) (control.PlannedRestore, error)
 	BeginRestore(ctx context.Context, request control.RestoreRequest, by string) (swarm.Restore, error)

@@ -166,7 +166,7 @@ func (Unsupported) CancelBackup(context.Context, swarm.VolumeID, string) (swarm.
 func (Unsupported) OpenBackup(context.Context, swarm.VolumeID, string) (swarm.Backup, io.ReadCloser, error) {
 	return swarm.Backup{}, nil, ErrUnsupported
 }
-func (Unsupported) OpenCopy(context.Context, swarm.VolumeID, string, string) (control.ScratchCopy, error) {
+func (Unsupported) OpenCopy(context.Context, control.RestoreRequest, string) (control.ScratchCopy, error) {
 	return nil, ErrUnsupported
 }
 func (Unsupported) Verify(context.Context, swarm.VolumeID, string, string) (swarm.Restore, error) {
