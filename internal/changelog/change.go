@@ -135,6 +135,10 @@ type Part struct {
 	FirstRollout uint64 `cbor:"9,keyasint,omitempty"`
 	Rollout      uint64 `cbor:"10,keyasint,omitempty"` // the ID of the one that does; zero if none has begun
 
+	// Touched is when the part's first rollout first touched a task, by the leader's clock. None of its pre_start
+	// steps or jobs ran earlier. It is zero until then, and another rollout of the part does not change it.
+	Touched time.Time `cbor:"570,keyasint,omitzero"`
+
 	State        State     `cbor:"11,keyasint,omitzero"`
 	Ended        time.Time `cbor:"12,keyasint,omitzero"`
 	SupersededBy ID        `cbor:"13,keyasint,omitempty"`

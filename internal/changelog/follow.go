@@ -33,6 +33,9 @@ func Follow(kind Kind, part Part, stack Stack) Part {
 	before := part
 	state := part.followJoint(kind, stack, part.follow(kind, stack))
 	part.keepEarlierPlan(before)
+	if part.Touched.IsZero() && part.carriedOutBy(stack.Rollout) {
+		part.Touched = stack.Rollout.Touched
+	}
 	proceeds := state.Outcome == Pending || state.Outcome == Running
 	scalesAnyway := kind == Scale && !stack.IsStopped()
 	if proceeds && stack.Frozen() && !stack.Leaves() && !scalesAnyway {
@@ -41,6 +44,11 @@ func Follow(kind Kind, part Part, stack Stack) Part {
 	state.Reason = Bounded(state.Reason)
 	part.State = state
 	return part
+}
+
+// carriedOutBy reports whether a rollout deploys the part.
+func (p *Part) carriedOutBy(rollout swarm.Rollout) bool {
+	return p.Accepted() && rollout.ID >= p.FirstRollout && rollout.To.Content == p.To.Content
 }
 
 func (p *Part) follow(kind Kind, stack Stack) State {
@@ -149,7 +157,7 @@ func (p *Part) Accept(kind Kind, stack swarm.StackRecord) {
 
 func (p *Part) followAccepted(stack Stack) State {
 	rollout, content := stack.Rollout, p.To.Content
-	begun := rollout.To.Content == content && rollout.ID >= p.FirstRollout
+	begun := p.carriedOutBy(rollout)
 	quarantine := slices.IndexFunc(stack.Quarantine, func(q swarm.Quarantined) bool { return q.Content == content })
 	switch replaced := stack.Accepted.Content != content; {
 	case replaced && begun && rollout.Phase == swarm.PhaseRollingBack:
