@@ -28,6 +28,14 @@ type Mark struct {
 	Time time.Time `cbor:"2,keyasint,omitzero"`
 }
 
+// Max returns the mark that is further along the log, or the later one if both have the same position.
+func (m Mark) Max(other Mark) Mark {
+	if other.LSN > m.LSN || other.LSN == m.LSN && other.Time.After(m.Time) {
+		return other
+	}
+	return m
+}
+
 // Server describes the database cluster that writes a log. If any of it changes, the log is another one.
 type Server struct {
 	System      string `cbor:"1,keyasint,omitempty"` // PostgreSQL's system identifier
@@ -91,6 +99,9 @@ type Window struct {
 	Warning string      `cbor:"15,keyasint,omitempty"` // what a restore does not bring back, such as unlogged tables
 	Damage  string      `cbor:"16,keyasint,omitempty"` // an object that a reader found missing or corrupt
 	Drill   swarm.Drill `cbor:"17,keyasint,omitzero"`  // the latest
+
+	Slot    bool   `cbor:"18,keyasint,omitempty"` // the server may still have a replication slot for it
+	Version uint64 `cbor:"19,keyasint,omitempty"` // counts the writes of the record, so that a stale one is refused
 }
 
 // NewID returns the ID of a window that begins at now. The unique part keeps apart the windows of two clusters.

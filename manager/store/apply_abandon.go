@@ -48,7 +48,8 @@ func (ch *change) abandonApproved() {
 
 func (ch *change) putAbandonment(a copies.Abandonment) {
 	for _, old := range ch.view().Abandonments() {
-		if ch.now.Sub(old.At) > abandonmentKept && len(ch.view().BackupsOf(old.Volume)) == 0 {
+		backups := len(ch.view().BackupsOf(old.Volume)) + len(ch.view().WindowsOf(old.Volume))
+		if ch.now.Sub(old.At) > abandonmentKept && backups == 0 {
 			remove(ch.txn, tableAbandonments, old)
 		}
 	}

@@ -59,6 +59,7 @@ func (ch *change) dropBackupTarget(name string) error {
 		remove(ch.txn, tableStateBackups, state)
 	}
 	ch.forgetOffsiteCopies(name)
+	ch.forgetWindowsOn(name)
 	ch.event(swarm.Event{Kind: "operator", Text: "backup target " + name + " was removed" + ch.byWhom()})
 	return nil
 }
