@@ -76,7 +76,7 @@ func (l List) beforeEmptyStart(now time.Time) (newest Copy, err error) {
 			return c.Taken.Before(started) || c.Kind != Backup && c.Stamp.Created.Before(started)
 		})
 		switch {
-		case len(l.OfKind(Backup)) == 0:
+		case len(l.OfKind(Backup, Window)) == 0:
 			return newest, nil
 		case now.Sub(started) > recoveryWindow:
 			return newest, fmt.Errorf("the volume was recreated empty on %s; pass %s to restore its data from before that date, or %s for its data since then",
@@ -103,7 +103,7 @@ func (l List) Named(id string, node swarm.NodeID) List {
 }
 
 // NewerThan returns the copies that have more recent data of the same replicas than c. Of the backups, it
-// returns only the newest that is reachable and the newest that is not.
+// returns only the newest that is reachable and the newest that is not, and of the windows only the newest.
 func (l List) NewerThan(c Copy) (newer List) {
 	listed := make(map[bool]bool)
 	for _, other := range l.WithoutSeeds().OfSlots(c.Slots) {
@@ -112,6 +112,7 @@ func (l List) NewerThan(c Copy) (newer List) {
 			return newer
 		case other.Defect != Intact && other.Defect != FailedDrill:
 		case other.Kind == Backup && listed[other.Reachable], !other.Complete && !other.Taken.After(c.Taken):
+		case other.Kind == Window && len(newer.OfKind(Window)) > 0:
 		default:
 			newer = append(newer, other)
 			listed[other.Reachable] = listed[other.Reachable] || other.Kind == Backup
@@ -149,6 +150,9 @@ func Describe(id string) string {
 	}
 	if strings.HasPrefix(id, string(Seed)+"-") {
 		return "the seed " + id
+	}
+	if IsWindow(id) {
+		return "the recovery window " + id
 	}
 	return "the data set aside as " + id
 }

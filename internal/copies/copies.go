@@ -49,6 +49,7 @@ const (
 	FailedDrill Defect = "failed-drill" // a backup that could not be restored
 	Temporary   Defect = "temporary"    // a backup that was taken to fill another stack; see swarm.Backup
 	Forked      Defect = "forked"       // a backup of another copy of this cluster; see Diverged
+	Damaged     Defect = "damaged"      // a window that lacks an object; other parts of it may still be restored
 )
 
 // Pending is the ID of deleted or replaced data that its node has not set aside yet, usually because
@@ -106,7 +107,7 @@ type State struct {
 // node. The exception is the live copy, whose record stays until the volume is recovered or abandoned.
 func Of(volume swarm.VolumeID, s State) List {
 	s.Records = slices.DeleteFunc(slices.Clone(s.Records), func(v swarm.KeptVolume) bool { return v.ID != volume })
-	list := slices.Concat(s.recorded(), s.found(volume), s.aside(volume), s.backups(volume))
+	list := slices.Concat(s.recorded(), s.found(volume), s.aside(volume), s.backups(volume), s.windows(volume))
 	list.correctTimes()
 	list.addSizes(s.Disks)
 	slices.SortStableFunc(list, func(a, b Copy) int {

@@ -37,7 +37,9 @@ func (l List) correctTimes() {
 }
 
 // derived reports whether the copy was taken from a volume in use, and never served itself.
-func (c Copy) derived() bool { return c.Kind == Backup || c.Aside.Reason == swarm.AsideStandby }
+func (c Copy) derived() bool {
+	return c.Kind == Backup || c.Kind == Window || c.Aside.Reason == swarm.AsideStandby
+}
 
 func sameGeneration(a, b swarm.VolumeStamp) bool {
 	return a.UID != "" && a.UID == b.UID && a.Generation == b.Generation && a.Since.Equal(b.Since)

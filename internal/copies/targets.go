@@ -15,7 +15,7 @@ func OnTarget(b swarm.Backup, target string) bool {
 func (s State) ReadableWithout(c Copy, targets ...string) bool {
 	_, up := s.node(c.Node)
 	return c.Readable() && (up || slices.ContainsFunc(s.Targets, func(t swarm.BackupTarget) bool {
-		return OnTarget(c.Backup, t.Name) && !slices.Contains(targets, t.Name)
+		return (c.Target == t.Name || OnTarget(c.Backup, t.Name)) && !slices.Contains(targets, t.Name)
 	}))
 }
 
