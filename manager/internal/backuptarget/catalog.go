@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/continuous/archive"
 	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/offsite"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -26,7 +27,7 @@ var ErrUnreadable = errors.New("some backups on the target are unreadable")
 // backups that it added. It adds the backups that have a manifest but no record, or the record of
 // a failure. It marks the off-site copies that no longer exist, and those that exist after all. It
 // ignores running backups and those of diverged data, and never changes the bucket. If volumes
-// are given, it reads only their directories.
+// are given, it reads only their directories. It does the same for recovery windows, without counting them.
 func (t Targets) Import(ctx context.Context, name string, volumes ...swarm.VolumeID) (imported int, err error) {
 	target, _ := t.Store.View().BackupTarget(name) // Open reports a missing one
 	client, err := t.Open(ctx, name)
@@ -75,6 +76,11 @@ func (c *catalog) volumes(ctx context.Context) ([]swarm.VolumeID, error) {
 			volumes = append(volumes, backup.Volume)
 		}
 	}
+	for _, w := range c.Store.View().Windows() {
+		if w.Target == c.target.Name {
+			volumes = append(volumes, w.Volume)
+		}
+	}
 	slices.Sort(volumes)
 	return slices.Compact(volumes), err
 }
@@ -86,7 +92,11 @@ func (c *catalog) reconcile(ctx context.Context, volume swarm.VolumeID) error {
 	for _, backup := range c.Store.View().BackupsOf(volume) {
 		records[backup.ID] = backup
 	}
+	windows := c.Store.View().WindowsOf(volume)
 	contents, err := c.client.Contents(ctx, volume)
+	if err == nil {
+		err = c.reconcileWindows(ctx, volume, windows, contents.Keys[archive.VolumeDir(volume)])
+	}
 	if err != nil {
 		return err
 	}

@@ -46,12 +46,24 @@ func (t Targets) Remove(ctx context.Context, name string, force bool, by string)
 // strandedVolumes names the volumes for which the newest backup of a replica is nowhere but on a target.
 func strandedVolumes(view *store.View, target string) (names []string) {
 	nodes := view.Nodes()
-	for _, b := range slices.CompactFunc(view.Backups(), func(a, b swarm.Backup) bool { return a.Volume == b.Volume }) {
-		state := view.DataStateAmong(b.Volume, nodes)
-		newest := copies.Of(b.Volume, state).OfKind(copies.Backup).Where(copies.Copy.Readable).NewestOfEachSlot()
+	for _, volume := range BackedUp(view) {
+		state := view.DataStateAmong(volume, nodes)
+		newest := copies.Of(volume, state).OfKind(copies.Backup, copies.Window).Where(copies.Copy.Readable).NewestOfEachSlot()
 		if slices.ContainsFunc(newest, func(c copies.Copy) bool { return !state.ReadableWithout(c, target) }) {
-			names = append(names, view.VolumeName(b.Volume).Shown())
+			names = append(names, view.VolumeName(volume).Shown())
 		}
 	}
 	return names
+}
+
+// BackedUp returns the volumes that have the record of a backup or of a recovery window, sorted.
+func BackedUp(view *store.View) (volumes []swarm.VolumeID) {
+	for _, b := range view.Backups() {
+		volumes = append(volumes, b.Volume)
+	}
+	for _, w := range view.Windows() {
+		volumes = append(volumes, w.Volume)
+	}
+	slices.Sort(volumes)
+	return slices.Compact(volumes)
 }

@@ -246,5 +246,11 @@ func usageOf(view *store.View, target swarm.BackupTarget) control.BackupTargetUs
 			usage.Problem = cmp.Or(backup.Offsite.Problem, usage.Problem)
 		}
 	}
+	for _, w := range view.Windows() {
+		if w.Target == target.Name && len(w.Bases) > 0 {
+			usage.Backups++
+			usage.Size += w.Size
+		}
+	}
 	return usage
 }
