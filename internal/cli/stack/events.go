@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/cli/internal/timeflag"
 	"github.com/gitswarm/gitswarm/internal/control"
 )
 
@@ -34,7 +35,7 @@ func eventsCommand(a *cli.App) *cobra.Command {
 			if len(args) > 0 {
 				query.Set("stack", args[0])
 			}
-			since, _, err := parseTimeRange(sinceText, "", time.Now())
+			since, _, err := timeflag.ParseRange(sinceText, "", time.Now())
 			if err != nil {
 				return err
 			}

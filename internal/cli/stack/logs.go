@@ -15,6 +15,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/cli/internal/logtext"
+	"github.com/gitswarm/gitswarm/internal/cli/internal/timeflag"
 	"github.com/gitswarm/gitswarm/internal/logcursor"
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
 )
@@ -51,7 +52,7 @@ func logsCommand(a *cli.App) *cobra.Command {
 			return cobra.ExactArgs(1)(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			since, until, err := parseTimeRange(flags.since, flags.until, time.Now())
+			since, until, err := timeflag.ParseRange(flags.since, flags.until, time.Now())
 			if err != nil {
 				return err
 			}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/cli/internal/timeflag"
 	"github.com/gitswarm/gitswarm/internal/usage"
 	"github.com/gitswarm/gitswarm/internal/usage/chart"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
@@ -45,7 +46,7 @@ func printUsageHistory(ctx context.Context, a *cli.App, target string, flags his
 		flags.since = ""
 	}
 	now := time.Now()
-	since, until, err := parseTimeRange(flags.since, flags.until, now)
+	since, until, err := timeflag.ParseRange(flags.since, flags.until, now)
 	if err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-package stack
+package timeflag
 
 import (
 	"testing"
@@ -22,14 +22,14 @@ func TestTimeRangesAreDurationsOrLocalTimes(t *testing.T) {
 		{"2026-02-10 08:15 UTC", "Tue 2026-02-10 08:15 -07:00", "02-10 08:15:00 02-10 15:15:00"},
 		{"13:00 UTC", "2026-03-01 08:15:00.250 EET", "02-28 13:00:00 03-01 06:15:00"},
 	} {
-		since, until, err := parseTimeRange(tt.since, tt.until, now)
+		since, until, err := ParseRange(tt.since, tt.until, now)
 		const layout = "01-02 15:04:05"
 		if got := since.UTC().Format(layout) + " " + until.UTC().Format(layout); err != nil || got != tt.want {
 			t.Errorf("%q to %q: got %s UTC, %v; want %s", tt.since, tt.until, got, err, tt.want)
 		}
 	}
 	for _, text := range []string{"25:00", "-1h", "2026-02-30", "12", "20260210", "2026-02-10 08:15 PST", " "} {
-		if _, _, err := parseTimeRange("", text, now); err == nil {
+		if _, _, err := ParseRange("", text, now); err == nil {
 			t.Errorf("%q was accepted", text)
 		}
 	}

@@ -1,4 +1,5 @@
-package stack
+// Package timeflag parses the values of flags that take a point in time.
+package timeflag
 
 import (
 	"fmt"
@@ -9,19 +10,19 @@ import (
 	"github.com/gitswarm/gitswarm/internal/util/duration"
 )
 
-// parseTimeRange parses --since and --until. Times without a zone are in the location of now. An empty
+// ParseRange parses --since and --until. Times without a zone are in the location of now. An empty
 // value gives the zero time.
-func parseTimeRange(sinceText, untilText string, now time.Time) (since, until time.Time, err error) {
-	if since, err = parseTime("--since", sinceText, time.Time{}, now); err != nil {
+func ParseRange(sinceText, untilText string, now time.Time) (since, until time.Time, err error) {
+	if since, err = Parse("--since", sinceText, time.Time{}, now); err != nil {
 		return since, until, err
 	}
-	until, err = parseTime("--until", untilText, since, now)
+	until, err = Parse("--until", untilText, since, now)
 	return since, until, err
 }
 
-// parseTime parses a duration before now, or a time. A time of day is the most recent one, unless only
+// Parse parses a duration before now, or a time. A time of day is the most recent one, unless only
 // the next one is after start: at 14:30, "14:00" to "15:00" is today.
-func parseTime(flag, text string, start, now time.Time) (time.Time, error) {
+func Parse(flag, text string, start, now time.Time) (time.Time, error) {
 	switch text {
 	case "":
 		return time.Time{}, nil
