@@ -10,7 +10,7 @@ import (
 )
 
 var (
-	copyAge        = figure("volume_copy_age_seconds", "Age of a volume's newest usable copy by kind: any, backup, offsite or standby. +Inf if there is none.", "volume", "kind")
+	copyAge        = figure("volume_copy_age_seconds", "Age of a volume's newest usable copy by kind: any, backup, offsite, standby or continuous. +Inf if there is none.", "volume", "kind")
 	volumeProblems = figure("volume_problems", "1 for each reason that a volume's backups, restore or standby copy need attention.", "volume", "reason")
 	stateAge       = figure("state_backup_age_seconds", "Age of the newest backup of the cluster's state on a backup target. +Inf if there is none.", "target")
 )
@@ -39,6 +39,11 @@ func collectVolumes(to chan<- prometheus.Metric, page status.Status) {
 		report("backup", v.Backup, v.WantsBackup)
 		report("offsite", v.Offsite, false)
 		report("standby", v.Standby, v.WantsStandby)
+		if v.Window != nil {
+			gauge(copyAge, age(v.Window.Until), v.Volume, "continuous")
+		} else if v.WantsContinuous {
+			gauge(copyAge, age(nil), v.Volume, "continuous")
+		}
 		for _, reason := range v.Problems {
 			gauge(volumeProblems, 1, v.Volume, reason)
 		}

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"github.com/gitswarm/gitswarm/internal/continuous"
 	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/hostdir"
 )
@@ -15,6 +16,17 @@ type abandonmentLister interface {
 func abandonmentsIn(state State) []copies.Abandonment {
 	if lister, ok := state.(abandonmentLister); ok {
 		return lister.Abandonments()
+	}
+	return nil
+}
+
+type windowLister interface {
+	Windows() []continuous.Window
+}
+
+func windowsIn(state State) []continuous.Window {
+	if lister, ok := state.(windowLister); ok {
+		return lister.Windows()
 	}
 	return nil
 }

@@ -41,6 +41,8 @@ type Backup struct {
 
 	Set       string `json:"set,omitempty" doc:"ID of the backup of the whole stack that it belongs to"`
 	Temporary bool   `json:"temporary,omitempty" doc:"it was taken to fill another stack, and is deleted soon"`
+
+	Window *RecoveryWindow `json:"window,omitempty" doc:"present if the entry is a continuous backup; ended is then the time of its last upload"`
 }
 
 // OffsiteCopy is the API view of a backup's copy on a backup target.
@@ -85,10 +87,16 @@ func BackupOf(s Snapshot, b swarm.Backup) Backup {
 			Uploaded: optionalTime(c.Uploaded), Problem: c.Problem, Locked: optionalTime(c.Locked),
 		}
 	}
-	if d := b.Drill; !d.Began.IsZero() {
-		view.Drill = &Drill{Began: d.Began, Ended: optionalTime(d.Ended), Problem: d.Problem, Output: d.Output}
-	}
+	view.Drill = drillOf(b.Drill)
 	return view
+}
+
+// drillOf returns the API view of a drill, or nil if none has begun.
+func drillOf(d swarm.Drill) *Drill {
+	if d.Began.IsZero() {
+		return nil
+	}
+	return &Drill{Began: d.Began, Ended: optionalTime(d.Ended), Problem: d.Problem, Output: d.Output}
 }
 
 // backupNote returns why a successful backup may not be usable, now or later.

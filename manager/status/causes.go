@@ -123,7 +123,7 @@ func (s Snapshot) membersCause(missing []swarm.Replica) (cause string) {
 // dataCause blames the node that has the volume, the copy or the image that a check is about.
 func (s Snapshot) dataCause(c DataCheck) (cause string) {
 	switch c.Kind {
-	case CheckBackup, CheckBackupSchedule:
+	case CheckBackup, CheckBackupSchedule, CheckContinuous:
 		return s.lostVolumeCause(s.currentVolume(c.Volume))
 	case CheckBackupLocation:
 		newest, _ := completed(s.copiesOf(c.Volume)).Newest()

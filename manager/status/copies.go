@@ -14,7 +14,7 @@ import (
 type VolumeCopy struct {
 	Volume   string `json:"volume"`
 	ID       string `json:"id" doc:"selects the copy in a restore"`
-	Kind     string `json:"kind" enum:"live,found,standby,moved,aside,backup,seed" doc:"a seed is a loaded and perhaps masked backup that other environments start with; it cannot be restored"`
+	Kind     string `json:"kind" enum:"live,found,standby,moved,aside,backup,window,seed" doc:"a seed is a loaded and perhaps masked backup that other environments start with; it cannot be restored"`
 	Node     string `json:"node,omitempty" doc:"absent for a backup that is only on a backup target"`
 	Hostname string `json:"hostname,omitempty"`
 	Target   string `json:"target,omitempty" doc:"backup target that has the copy"`
@@ -31,9 +31,11 @@ type VolumeCopy struct {
 
 	Reachable bool   `json:"reachable" doc:"its node is up, or its bucket is a backup target of the cluster"`
 	Verified  bool   `json:"verified" doc:"a backup that has passed a drill, or files whose identity their node has checked"`
-	Defect    string `json:"defect,omitempty" enum:"faulty,outdated,empty,lost,failed-drill,temporary,forked" doc:"why it is used only if it is named"`
+	Defect    string `json:"defect,omitempty" enum:"faulty,outdated,empty,lost,failed-drill,temporary,forked,damaged" doc:"why it is used only if it is named"`
 	Needed    bool   `json:"needed,omitempty" doc:"the live data is unavailable, and this is the newest usable copy"`
 	Awaited   bool   `json:"awaited,omitempty" doc:"it keeps replicas without live data from starting empty"`
+
+	Window *RecoveryWindow `json:"window,omitempty" doc:"present for the kind window, a continuous backup"`
 }
 
 // CopiesOf returns the copies of a volume, the newest data first, and then its seeds. The volume may have been deleted.
@@ -52,6 +54,7 @@ func (s Snapshot) CopiesOf(id swarm.VolumeID) []VolumeCopy {
 			Target: c.Target, Where: s.where(c), Replicas: string(c.Slots),
 			UID: c.Stamp.UID, Generation: c.Stamp.Generation, Epoch: string(c.Stamp.Epoch),
 			Complete: c.Complete, Size: c.Size, Reachable: c.Reachable, Verified: c.Verified, Defect: string(c.Defect),
+			Window:  RecoveryWindowOf(c.Window),
 			Awaited: len(awaited.Named(c.ID, c.Node)) > 0,
 			Needed:  slices.ContainsFunc(needed, func(best copies.Copy) bool { return best.ID == c.ID && best.Node == c.Node }),
 		}
@@ -83,7 +86,7 @@ func (s Snapshot) copiesWith(id swarm.VolumeID, backups []swarm.Backup) copies.L
 func (s Snapshot) dataState(id swarm.VolumeID, backups []swarm.Backup) copies.State {
 	return copies.State{
 		Now: s.Now, Cluster: s.cluster, Nodes: s.Nodes, Records: s.recordsOf(id), Backups: backups, Targets: s.BackupTargets,
-		Abandoned: s.abandoned, Disks: s.Disks,
+		Windows: s.windowsOf(id), Abandoned: s.abandoned, Disks: s.Disks,
 	}
 }
 

@@ -30,6 +30,7 @@ type DataCheck struct {
 	Silent    bool      // the check passes, but not because a problem was solved
 
 	action Action // DataChecks derives Command from it
+	code   Code   // defaults to that of Event in dataCodes
 }
 
 // DataKind names the aspect that a DataCheck covers. The names are stored with the alert states.
@@ -86,6 +87,11 @@ func (p *protected) checks() []DataCheck {
 		add(CheckBackupLocation, p.checkParts((*protected).checkPlace))
 		add(CheckDrill, p.checkPolicies(p.checkDrill))
 	}
+	if at := slices.IndexFunc(p.backedUpBy, isContinuous); at >= 0 {
+		add(CheckContinuous, p.checkContinuous(p.backedUpBy[at]))
+		add(CheckWindows, p.checkWindows())
+		add(CheckWindowDrill, p.checkWindowDrill())
+	}
 	if len(p.standbyOf) > 0 {
 		add(CheckStandby, p.checkStandby())
 		add(CheckFailover, p.checkFailover())
@@ -109,7 +115,10 @@ func (s Snapshot) dataProblems() []Problem {
 		if !c.failing() {
 			continue
 		}
-		problem := Problem{Code: dataCodes[c.Event], Stack: c.Stack, Subject: cmp.Or(c.Image, s.shown(c.Volume), string(c.Stack)), Text: c.Text, Action: c.action}
+		problem := Problem{
+			Code: cmp.Or(c.code, dataCodes[c.Event]), Stack: c.Stack, Subject: cmp.Or(c.Image, s.shown(c.Volume), string(c.Stack)),
+			Text: c.Text, Action: c.action,
+		}
 		problem.Cause, problem.origin = s.dataCause(c), &origin{check: c}
 		if c.Kind == CheckBackupSchedule && checks[i-1].failing() { // which is the volume's CheckBackup
 			problem.Cause = problemID(codeBackupFailed, problem.Subject)
@@ -125,7 +134,7 @@ func (s Snapshot) dataProblems() []Problem {
 			found = append(found, problem)
 		}
 	}
-	return found
+	return append(found, s.windowWarnings()...)
 }
 
 // lastRestore returns the volume's most recent restore, ignoring drills.

@@ -66,6 +66,15 @@ func (s Snapshot) EnvironmentOf(id swarm.SourceID) string {
 	return source.EnvironmentName()
 }
 
+// SameEnvironment reports whether two stacks belong to the same environment. Each preview is one of its own.
+func (s Snapshot) SameEnvironment(a, b swarm.StackRecord) bool {
+	if a.Preview != nil && b.Preview != nil {
+		return a.Of() == b.Of() && a.Preview.Name == b.Preview.Name
+	}
+	name := func(r swarm.StackRecord) string { return cmp.Or(s.EnvironmentOf(r.Source), defaultEnvironment) }
+	return a.Preview == nil && b.Preview == nil && strings.EqualFold(name(a), name(b))
+}
+
 // planCommand is suggested for a stack, and needs a flag if there are several sources.
 const planCommand = "gitswarm plan"
 

@@ -13,10 +13,13 @@ import (
 // Protection says how much of a volume's data would survive the loss of its node.
 type Protection struct {
 	Volume  string `json:"volume"`
-	Newest  *Copy  `json:"newest,omitempty" doc:"newest usable backup or standby copy; absent if there is none"`
+	Newest  *Copy  `json:"newest,omitempty" doc:"newest usable backup, recovery window or standby copy; absent if there is none"`
 	Backup  *Copy  `json:"backup,omitempty" doc:"newest usable backup"`
 	Offsite *Copy  `json:"offsite,omitempty" doc:"newest usable backup on a backup target"`
 	Standby *Copy  `json:"standby,omitempty" doc:"the standby copy, if it is usable"`
+
+	Window          *RecoveryWindow `json:"window,omitempty" doc:"usable recovery window with the newest data"`
+	WantsContinuous bool            `json:"wantsContinuous,omitempty" doc:"a service configures continuous backups for the volume"`
 
 	WantsBackup   bool       `json:"wantsBackup,omitempty" doc:"a service configures backups for the volume"`
 	WantsStandby  bool       `json:"wantsStandby,omitempty" doc:"a service configures a standby copy for the volume"`
@@ -31,7 +34,7 @@ type Protection struct {
 
 // Copy is a copy of a volume from which its services can start.
 type Copy struct {
-	Kind  string    `json:"kind" enum:"backup,standby,moved,aside,found"`
+	Kind  string    `json:"kind" enum:"backup,window,standby,moved,aside,found"`
 	ID    string    `json:"id,omitempty" doc:"ID of the copy; absent for a standby copy"`
 	Taken time.Time `json:"taken" doc:"the copy has every write up to this time"`
 	Where string    `json:"where" doc:"node and backup target that hold it, for display"`
@@ -194,10 +197,11 @@ func (p *protected) view() Protection {
 		Volume: p.shown(p.id), WantsBackup: len(p.backedUpBy) > 0, WantsStandby: len(p.standbyOf) > 0,
 		Backup: p.leastRecent(backups), Offsite: p.leastRecent(backups.Where(isOffsite)),
 		Standby: p.newest(alternatives(p.list(), p.volume).OfKind(copies.Standby)),
+		Window:  p.newestWindow(), WantsContinuous: slices.ContainsFunc(p.backedUpBy, isContinuous),
 	}
 	view.Newest = p.newest(p.list().Where(func(c copies.Copy) bool {
 		ownStandby := c.Kind == copies.Standby && c.Record.Node == p.volume.Node
-		return ownStandby || c.Kind == copies.Backup && view.Backup != nil && c.ID == view.Backup.ID
+		return ownStandby || c.Kind == copies.Window || c.Kind == copies.Backup && view.Backup != nil && c.ID == view.Backup.ID
 	}))
 	p.discountEmptyCopies(&view)
 	view.Verified, view.DrillSkipped = optionalTime(p.lastRestored(p.id)), p.stack.Drills[p.id].Skipped
@@ -241,9 +245,9 @@ func (s Snapshot) protectionOfCopy(v swarm.KeptVolume) *Protection {
 	}) {
 		return view
 	}
-	own := alternatives(s.copiesOf(v.ID), v).OfKind(copies.Backup, copies.Standby)
+	own := alternatives(s.copiesOf(v.ID), v).OfKind(copies.Backup, copies.Window, copies.Standby)
 	view.Backup, view.Standby = s.newest(own.OfKind(copies.Backup)), s.newest(own.OfKind(copies.Standby))
-	view.Offsite, view.Newest = s.newest(own.Where(isOffsite)), s.newest(own)
+	view.Offsite, view.Newest = s.newest(own.OfKind(copies.Backup).Where(isOffsite)), s.newest(own)
 	return view
 }
 

@@ -19,6 +19,8 @@ func (s Snapshot) ProtectionWarnings(stack *swarm.Stack) []swarm.Finding {
 			switch {
 			case policy.Target != "" && policy.Target != swarm.NoBackupTarget && !s.hasTarget(policy.Target):
 				found = append(found, protectionWarning(service, "backup", "backup target %s does not exist, so no backup would leave the cluster. Run `%s`", policy.Target, addTarget.command))
+			case policy.Continuous > 0 && !s.canUpload(*policy):
+				found = append(found, protectionWarning(service, "backup", "continuous backups need a backup target that can be written to, so none would be made. Run `%s`", addTarget.command))
 			case policy.Incremental && policy.Target == "" && !hasDefault:
 				found = append(found, protectionWarning(service, "backup", "incremental backups need a backup target, and the cluster has no default target. Run `%s`", addTarget.command))
 			}

@@ -13,7 +13,7 @@ import (
 type Restore struct {
 	Volume  string    `json:"volume"`
 	ID      string    `json:"id" doc:"start time in UTC"`
-	Backup  string    `json:"backup"`
+	Backup  string    `json:"backup" doc:"ID of the backup or of the recovery window"`
 	Phase   string    `json:"phase" enum:"stopping,copying,starting,filling,done,returning,failed"`
 	Since   time.Time `json:"since" doc:"when the phase started"`
 	Node    string    `json:"node,omitempty" doc:"hostname of the node that the volume is restored to"`
@@ -24,6 +24,7 @@ type Restore struct {
 
 	Began  *time.Time `json:"began,omitempty"`
 	Source string     `json:"source,omitempty" doc:"volume that the backup belongs to, if it is another one"`
+	At     *time.Time `json:"at,omitempty" doc:"moment to which a recovery window is restored"`
 	Drill  bool       `json:"drill,omitempty" doc:"a restore drill: the volume is not touched"`
 	Seed   string     `json:"seed,omitempty" doc:"ID of the seed that a drill prepares, or that a restore copies"`
 
@@ -42,8 +43,8 @@ type Restore struct {
 func RestoreOf(s Snapshot, r swarm.Restore) Restore {
 	view := Restore{
 		Note: s.skippedBackup(r), Undo: r.Staging.Undo, Copy: r.Staging.Copy, Replicas: string(r.Slots), Set: r.Staging.Set, Seed: r.Staging.Seed,
-		Volume: s.shown(r.Volume), ID: r.ID, Backup: r.Backup, Phase: r.Phase.String(), Since: r.Since,
-		Node: s.listedHostname(r.To), Problem: r.Problem, By: r.By,
+		Volume: s.shown(r.Volume), ID: r.ID, Backup: cmp.Or(r.Backup, r.Staging.Window), Phase: r.Phase.String(), Since: r.Since,
+		Node: s.listedHostname(r.To), Problem: r.Problem, By: r.By, At: optionalTime(r.Staging.At),
 		Began: optionalTime(r.Staging.Began), Drill: r.Staging.Drill, Warning: r.Staging.Warning, Failure: string(r.Staging.Failure),
 	}
 	if !r.Phase.Ended() {
@@ -53,6 +54,8 @@ func RestoreOf(s Snapshot, r swarm.Restore) Restore {
 		view.Step = swarm.RestoreHolding.Describe() // there is no backup to read
 	} else if r.Staging.Copy != "" && r.Phase == swarm.RestorePreparing {
 		view.Step = "reading " + copies.Describe(r.Staging.Copy)
+	} else if r.Staging.Window != "" && r.Phase == swarm.RestorePreparing {
+		view.Step = "replaying the continuous backup"
 	}
 	if r.Staging.Drill && r.Staging.Seed != "" && view.Step != "" {
 		view.Step = "preparing a seed: " + view.Step
@@ -81,6 +84,9 @@ func (s Snapshot) skippedBackup(r swarm.Restore) string {
 
 // restoredFrom names what a restore reads.
 func restoredFrom(r swarm.Restore) string {
+	if r.Staging.Window != "" {
+		return "the continuous backup as of " + r.Staging.At.UTC().Format(time.DateTime+" MST")
+	}
 	if r.Staging.Copy != "" {
 		return copies.Describe(r.Staging.Copy)
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
+	"github.com/gitswarm/gitswarm/internal/continuous"
 	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/internal/removal"
@@ -72,6 +73,7 @@ type Snapshot struct {
 	cluster swarm.Cluster // tells this cluster's backups from those of its other copies
 
 	abandoned []copies.Abandonment
+	windows   []continuous.Window // by volume and age
 
 	acceptsErrors bool   // the cluster's rollback_on_errors is off
 	httpNodes     string // the label of the nodes that serve routes, if not all do

@@ -172,7 +172,7 @@ func (s Snapshot) restoreOptions(list copies.List, v swarm.KeptVolume) (options 
 		}
 		options = append(options, Option{Kind: "failover", Text: "Failover is not possible: " + text})
 	}
-	if len(offered.OfKind(copies.Backup)) == 0 {
+	if len(offered.OfKind(copies.Backup, copies.Window)) == 0 {
 		text := "There is no backup to restore"
 		if b, ok := completed(others).Newest(); ok {
 			text = fmt.Sprintf("Backup %s cannot be restored (%s)", b.ID, s.backupNote(list, b))
@@ -246,6 +246,8 @@ func (s Snapshot) describeCopy(c copies.Copy) string {
 	switch c.Kind {
 	case copies.Found:
 		return "the volume's files that were found on " + s.where(c)
+	case copies.Window:
+		what = "the continuous backup"
 	case copies.Standby:
 		what = "the standby copy"
 	case copies.Moved:
@@ -317,7 +319,7 @@ func (s Snapshot) FailoverWarnings(volumes []swarm.VolumeID, taken time.Time) (w
 // RestoreHint says how to get data back after v was abandoned, or returns "" if no usable backup is known.
 func (s Snapshot) RestoreHint(v swarm.KeptVolume) string {
 	list := s.copiesOf(v.ID)
-	best, ok := alternatives(list, v).OfKind(copies.Backup).Usable().Newest()
+	best, ok := alternatives(list, v).OfKind(copies.Backup, copies.Window).Usable().Newest()
 	if !ok {
 		return ""
 	}

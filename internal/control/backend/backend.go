@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
+	"github.com/gitswarm/gitswarm/internal/continuous"
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/hostdir"
@@ -28,6 +29,7 @@ type View interface {
 	ClusterImages() []swarm.ClusterImage
 	BackupTargets() []swarm.BackupTarget
 	Abandonments() []copies.Abandonment
+	Windows() []continuous.Window
 	StateBackups() []swarm.StateBackup
 	HostDirectories() hostdir.Claims
 	VolumeNames() []swarm.VolumeName // of volumes that were renamed or handed over

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
+	"github.com/gitswarm/gitswarm/internal/continuous"
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/hostdir"
@@ -227,6 +228,7 @@ func (EmptyView) Builds() []swarm.Build               { return nil }
 func (EmptyView) ClusterImages() []swarm.ClusterImage { return nil }
 func (EmptyView) BackupTargets() []swarm.BackupTarget { return nil }
 func (EmptyView) Abandonments() []copies.Abandonment  { return nil }
+func (EmptyView) Windows() []continuous.Window        { return nil }
 func (EmptyView) StateBackups() []swarm.StateBackup   { return nil }
 func (EmptyView) HostDirectories() hostdir.Claims     { return nil }
 func (EmptyView) VolumeNames() []swarm.VolumeName     { return nil }
