@@ -18,6 +18,8 @@ type OpenCopyRequest struct {
 	Stdin      bool     `json:"stdin,omitempty"`
 	Rows       uint16   `json:"rows,omitempty"`
 	Cols       uint16   `json:"cols,omitempty"`
+
+	PointSelector
 }
 
 // ScratchCopy is a copy of a volume's data that runs next to the real service.

@@ -40,6 +40,36 @@ type Point struct {
 	BeforeChange bool
 }
 
+// PointSelector is the part of an API request that selects a Point. A daemon that does not know its fields rejects them.
+type PointSelector struct {
+	At     *time.Time `json:"at,omitempty" doc:"use the data of this moment, by the database's clock; needs continuous backups"`
+	Before string     `json:"before,omitempty" maxLength:"255" doc:"use the data from just before this change, such as c-42, or commit"`
+}
+
+// PlannedPoint is what a PointSelector has selected.
+type PlannedPoint struct {
+	Time    time.Time `json:"time"`
+	Change  string    `json:"change,omitempty" doc:"ID of the change that first touched a container at that time"`
+	Summary string    `json:"summary,omitempty" doc:"of the change"`
+	Notes   []string  `json:"notes,omitempty"`
+}
+
+// Point returns the zero Point if p is nil.
+func (p *PlannedPoint) Point() Point {
+	if p == nil {
+		return Point{}
+	}
+	return Point{Time: p.Time, BeforeChange: p.Change != ""}
+}
+
+// Selector returns the selector that selects the same point again, whatever is deployed meanwhile.
+func (p *PlannedPoint) Selector() PointSelector {
+	if p.Change != "" {
+		return PointSelector{Before: p.Change}
+	}
+	return PointSelector{At: &p.Time}
+}
+
 // AsideRequest selects data of a volume that nodes have set aside.
 type AsideRequest struct {
 	Volume swarm.VolumeID
@@ -88,20 +118,24 @@ type RestorePlan struct {
 	Next     []RestoreStep `json:"next,omitempty" doc:"further restores that the request needs; each takes a request of its own"`
 	Waits    string        `json:"waits,omitempty" doc:"why the restore would wait before it stops the service"`
 
-	Copy     *PlannedCopy `json:"copy,omitempty" doc:"set if a copy on a node is restored; backup is then empty"`
+	Copy     *PlannedCopy `json:"copy,omitempty" doc:"set if a copy on a node or a recovery window is restored; backup is then empty"`
 	Replaces string       `json:"replaces,omitempty" doc:"hostname of the node whose intact data would be set aside"`
+
+	Point *PlannedPoint `json:"point,omitempty" doc:"present if the request has at or before, or a recovery window is restored"`
 }
 
-// PlannedCopy is a copy on a node that a restore takes in place of a backup.
+// PlannedCopy is a copy on a node, or a recovery window, that a restore takes in place of a backup.
 type PlannedCopy struct {
 	Volume   string    `json:"volume"`
 	ID       string    `json:"id"`
-	Kind     string    `json:"kind" enum:"found,standby,moved,aside"`
+	Kind     string    `json:"kind" enum:"found,standby,moved,aside,window"`
 	Node     string    `json:"node" doc:"ID of the node that has it"`
-	Hostname string    `json:"hostname"`
+	Hostname string    `json:"hostname" doc:"for a window, its backup target, for display"`
 	Taken    time.Time `json:"taken" doc:"time of its data"`
 	Size     int64     `json:"size,omitempty"`
 	Defect   string    `json:"defect,omitempty" doc:"why it would not be taken by default"`
+
+	Window *status.RecoveryWindow `json:"window,omitempty"`
 
 	FailoverFrom string `json:"failover_from,omitempty" doc:"ID of the volume's lost node, if a failover should bring up the standby copy"`
 }
@@ -116,7 +150,7 @@ type RestoreStep struct {
 
 // NewerCopy is a copy of a volume that has more recent data than the one to be restored.
 type NewerCopy struct {
-	Kind      string     `json:"kind" enum:"volume,backup,standby,moved,unrecorded,aside" doc:"aside only if the request has copy or any_copy"`
+	Kind      string     `json:"kind" enum:"volume,backup,standby,moved,unrecorded,aside,window" doc:"aside and window only if the request has copy or any_copy"`
 	ID        string     `json:"id,omitempty" doc:"selects the copy in a request"`
 	Node      string     `json:"node,omitempty" doc:"hostname; unset for a backup that is only stored off-site"`
 	Backup    string     `json:"backup,omitempty" doc:"backup ID"`

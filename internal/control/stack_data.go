@@ -54,6 +54,8 @@ type StackRestore struct {
 	Stopped bool             `json:"stopped,omitempty" doc:"the stack is stopped, and stays so"`
 
 	NeedsBackup bool `json:"needsBackup,omitempty" doc:"in a dry run: a volume of the other stack has no backup from the last day"`
+
+	Point *PlannedPoint `json:"point,omitempty" doc:"present if the request has at or before"`
 }
 
 // RestoredVolume is the part of a StackRestore that concerns one volume, or some of its replicas.

@@ -71,7 +71,7 @@ type minimalBackups struct {
 }
 
 func (m minimalBackups) BeginRestore(ctx context.Context, r control.RestoreRequest, by string) (swarm.Restore, error) {
-	if m.base == nil || r.From != "" || r.Copy != "" || r.File != nil {
+	if m.base == nil || r.From != "" || r.Copy != "" || r.File != nil || !r.Point.Time.IsZero() {
 		return swarm.Restore{}, backend.ErrUnsupported
 	}
 	return m.base.Restore(ctx, r.Volume, r.Backup, r.Node, by)

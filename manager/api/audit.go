@@ -40,7 +40,8 @@ var auditedReads = []string{"download-volume-backup", "get-webhook"}
 // texts are hidden: they may hold secrets.
 var auditedFields = []string{
 	// Objects.
-	"availability", "backup", "branch", "copy", "copy_node", "environment", "expose", "from", "generate", "host", "hosts", "id", "kind", "name",
+	"at", "availability", "backup", "before", "branch",
+	"copy", "copy_node", "environment", "expose", "from", "generate", "host", "hosts", "id", "kind", "name",
 	"network", "node", "nodes", "path", "plan", "preview", "receiver", "ref", "registry", "remove", "replicas",
 	"repository", "role", "rule", "service", "services", "source", "stack", "stacks", "target", "to",
 	"token", "value", "volume",
@@ -111,6 +112,8 @@ func auditText(name string, value reflect.Value) string {
 		slices.Sort(items)
 	case !slices.Contains(auditedFields, name):
 		return hidden
+	case value.Type() == reflect.TypeFor[time.Time]():
+		items = []string{value.Interface().(time.Time).UTC().Format(time.RFC3339Nano)}
 	case value.Kind() == reflect.String:
 		items = []string{value.String()}
 	case value.Type() == reflect.TypeFor[[]string]():

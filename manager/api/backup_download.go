@@ -12,6 +12,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/manager/api/access"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -29,6 +30,10 @@ func (s *Server) downloadBackup(ctx context.Context, in *struct {
 	Volume string `query:"volume" required:"true" maxLength:"512" doc:"STACK/VOLUME"`
 	Backup string `query:"backup" maxLength:"64" doc:"backup ID; defaults to the latest successful backup"`
 }) (*huma.StreamResponse, error) {
+	if copies.IsWindow(in.Backup) {
+		return nil, Conflict(in.Backup+" is a continuous backup, which is not a single file",
+			fmt.Sprintf("to get a dump of one of its moments, run `gitswarm volume open %s --at TIME -- pg_dumpall -U USER > FILE`", in.Volume))
+	}
 	backup, content, err := s.backups().OpenBackup(ctx, s.volumeID(in.Volume), in.Backup)
 	if err != nil {
 		return nil, NotFound(err.Error(), "")

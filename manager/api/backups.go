@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/gitswarm/gitswarm/manager/api/access"
@@ -49,6 +50,7 @@ func (s *Server) backupRoutes(to router) {
 func (s *Server) listBackups(ctx context.Context, in *struct {
 	Volume  string `query:"volume" maxLength:"512" doc:"STACK/VOLUME; defaults to all volumes"`
 	Refresh bool   `query:"refresh" doc:"read the backup targets again first, for at most 10 seconds"`
+	Windows bool   `query:"windows" doc:"list the recovery windows of continuous backups too, after each volume's backups"`
 }) (*warned[[]Backup], error) {
 	list := &warned[[]Backup]{Body: []Backup{}}
 	var volume swarm.VolumeID
@@ -63,6 +65,10 @@ func (s *Server) listBackups(ctx context.Context, in *struct {
 		if volume == "" || volume == backup.Volume {
 			list.Body = append(list.Body, status.BackupOf(snap.Snapshot, backup))
 		}
+	}
+	if in.Windows {
+		list.Body = append(list.Body, snap.WindowBackups(volume)...)
+		slices.SortStableFunc(list.Body, func(a, b Backup) int { return strings.Compare(a.Volume, b.Volume) })
 	}
 	return list, nil
 }

@@ -37,7 +37,12 @@ func (s *Server) openCopy(w http.ResponseWriter, r *http.Request) {
 	}
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	request := control.RestoreRequest{Volume: s.volumeID(in.Volume), Copy: in.Copy}
+	point, err := s.resolvePoint(ctx, in.PointSelector, s.stackOfVolume(s.volumeID(in.Volume)))
+	if err != nil {
+		failure.Refuse(w, err)
+		return
+	}
+	request := control.RestoreRequest{Volume: s.volumeID(in.Volume), Copy: in.Copy, Point: point.Point()}
 	scratch, err := s.backups().OpenCopy(ctx, request, access.By(ctx))
 	if err != nil {
 		failure.Refuse(w, s.Explain(err))
@@ -48,7 +53,8 @@ func (s *Server) openCopy(w http.ResponseWriter, r *http.Request) {
 	s.auditRequest(ctx, s.operationOf(r), &struct {
 		Volume string `json:"volume"`
 		Backup string `json:"backup"`
-	}{in.Volume, in.Copy})
+		control.PointSelector
+	}{in.Volume, in.Copy, in.PointSelector})
 
 	conn, framed, err := upgrade(w)
 	if err != nil {
@@ -57,6 +63,11 @@ func (s *Server) openCopy(w http.ResponseWriter, r *http.Request) {
 	}
 	defer conn.Close()
 	inputEnded := forwardInput(framed, session)
+	if point != nil {
+		for _, note := range point.Notes {
+			_ = framed.Write(swarm.ExecFrame{Stderr: []byte("note: " + note + "\n")}) // forwardInput notices a client that is gone
+		}
+	}
 	if err = s.startInCopy(session, in, framed); err == nil {
 		defer session.process.Close()
 		err = converse(ctx, conn, framed, session)

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/gitswarm/gitswarm/internal/control"
@@ -28,6 +29,8 @@ type volumeRestoreBody struct {
 	Copy     string `json:"copy,omitempty" maxLength:"64" doc:"in place of backup: the ID of a copy of any kind"`
 	CopyNode string `json:"copy_node,omitempty" maxLength:"255" doc:"node that has the copy, if several have one with its ID; defaults to node"`
 	AnyCopy  bool   `json:"any_copy,omitempty" doc:"without backup and copy: if the volume's data is lost, take its newest copy of any kind"`
+
+	control.PointSelector
 }
 
 func (s *Server) restoreRoutes(to router) {
@@ -61,6 +64,9 @@ func (s *Server) restoreRequest(in volumeRestoreBody) (control.RestoreRequest, e
 	if in.Backup != "" && in.Copy != "" {
 		return request, Invalid("the request names both a backup and a copy", "set only one of them")
 	}
+	if copies.IsWindow(in.Backup) { // the list of backups has it
+		request.Backup, request.Copy = "", in.Backup
+	}
 	if in.CopyNode != "" {
 		node, err := s.node(in.CopyNode)
 		if request.CopyNode = node.ID; err != nil {
@@ -78,8 +84,19 @@ func (s *Server) restoreRequest(in volumeRestoreBody) (control.RestoreRequest, e
 	return request, err
 }
 
+// restoreRequestAt is restoreRequest with the moment that the body selects, if any.
+func (s *Server) restoreRequestAt(ctx context.Context, in volumeRestoreBody) (control.RestoreRequest, *control.PlannedPoint, error) {
+	request, err := s.restoreRequest(in)
+	if err != nil {
+		return request, nil, err
+	}
+	point, err := s.resolvePoint(ctx, in.PointSelector, s.stackOfVolume(cmp.Or(request.From, request.Volume)))
+	request.Point = point.Point()
+	return request, point, err
+}
+
 func (s *Server) restoreVolume(ctx context.Context, in *struct{ Body volumeRestoreBody }) (*body[Restore], error) {
-	request, err := s.restoreRequest(in.Body)
+	request, _, err := s.restoreRequestAt(ctx, in.Body)
 	if err != nil {
 		return nil, err
 	}
@@ -91,7 +108,7 @@ func (s *Server) restoreVolume(ctx context.Context, in *struct{ Body volumeResto
 }
 
 func (s *Server) planRestore(ctx context.Context, in *struct{ Body volumeRestoreBody }) (*body[RestorePlan], error) {
-	request, err := s.restoreRequest(in.Body)
+	request, point, err := s.restoreRequestAt(ctx, in.Body)
 	if err != nil {
 		return nil, err
 	}
@@ -101,7 +118,13 @@ func (s *Server) planRestore(ctx context.Context, in *struct{ Body volumeRestore
 	}
 	snap := s.snapshot(ctx).Snapshot
 	restore := status.RestoreOf(snap, plan.Restore)
-	view := RestorePlan{Volume: restore.Volume, Node: restore.Node, Newer: []NewerCopy{}}
+	view := RestorePlan{Volume: restore.Volume, Node: restore.Node, Newer: []NewerCopy{}, Point: point}
+	if point == nil && plan.Copy.Kind == copies.Window { // its newest moment moves on
+		view.Point = &control.PlannedPoint{Time: plan.Copy.Taken}
+	}
+	if !request.SkipPreStart {
+		warnOfMigrations(point, snap, s.stackOfVolume(request.Volume))
+	}
 	view.Replicas, view.Waits, view.Replaces = restore.Replicas, plan.Waits, snap.Hostname(plan.Replaces)
 	if view.Backup, view.Copy = s.plannedSource(snap, plan.Copy); plan.Failover {
 		view.Copy.FailoverFrom = string(plan.Copy.Record.Node)
@@ -111,11 +134,12 @@ func (s *Server) planRestore(ctx context.Context, in *struct{ Body volumeRestore
 		next.Backup, next.Copy = s.plannedSource(snap, step.Copy)
 		view.Next = append(view.Next, next)
 	}
-	if request.Backup == "" && request.Copy == "" {
+	if request.Backup == "" && request.Copy == "" && point == nil {
 		view.Note = restore.Note
 	}
 	for _, c := range plan.Newer {
-		if c.Kind != copies.Aside || request.AnyCopy || request.Copy != "" { // older clients do not know that kind
+		olderClientsKnow := c.Kind != copies.Aside && c.Kind != copies.Window
+		if olderClientsKnow || request.AnyCopy || request.Copy != "" {
 			view.Newer = append(view.Newer, newerCopy(snap, c))
 		}
 	}
@@ -127,10 +151,14 @@ func (s *Server) plannedSource(snap status.Snapshot, c copies.Copy) (status.Back
 	if c.Kind == copies.Backup {
 		return status.BackupOf(snap, c.Backup), nil
 	}
-	return status.Backup{}, &control.PlannedCopy{
+	planned := &control.PlannedCopy{
 		Volume: s.volumeName(c.Volume), ID: c.ID, Kind: string(c.Kind), Node: string(c.Node), Hostname: snap.Hostname(c.Node),
-		Taken: c.Taken, Size: c.Size, Defect: string(c.Defect),
+		Taken: c.Taken, Size: c.Size, Defect: string(c.Defect), Window: status.RecoveryWindowOf(c.Window),
 	}
+	if c.Kind == copies.Window {
+		planned.Hostname = "target " + c.Target
+	}
+	return status.Backup{}, planned
 }
 
 func newerCopy(snap status.Snapshot, c copies.Copy) NewerCopy {

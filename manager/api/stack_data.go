@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/gitswarm/gitswarm/internal/control"
@@ -25,6 +26,8 @@ type (
 		AllowPreview bool `json:"allow_preview,omitempty" doc:"allow restoring another stack's backups into a preview"`
 		Mask         bool `json:"mask,omitempty" doc:"with from: mask each volume, and skip those without a mask unless a grant releases them"`
 		DryRun       bool `json:"dry_run,omitempty" doc:"only report what would be restored"`
+
+		control.PointSelector
 	}
 )
 
@@ -55,12 +58,22 @@ func (s *Server) restoreStack(ctx context.Context, in *struct{ Body stackRestore
 	if err != nil {
 		return nil, err
 	}
+	if in.Body.ID != "" && in.Body.PointSelector != (control.PointSelector{}) {
+		return nil, Invalid("the request names both a backup and a point in time", "set only one of them")
+	}
+	point, err := s.resolvePoint(ctx, in.Body.PointSelector, cmp.Or(swarm.StackName(in.Body.From), stack))
+	if err != nil {
+		return nil, err
+	}
 	restore, err := s.stackData().RestoreStack(ctx, control.StackRestoreRequest{
 		Stack: stack, From: swarm.StackName(in.Body.From), ID: in.Body.ID, DryRun: in.Body.DryRun, Mask: in.Body.Mask,
-		SkipVerify: in.Body.SkipVerify, SkipPreStart: in.Body.SkipPreStart, AllowPreview: in.Body.AllowPreview,
+		SkipVerify: in.Body.SkipVerify, SkipPreStart: in.Body.SkipPreStart, AllowPreview: in.Body.AllowPreview, Point: point.Point(),
 	}, access.By(ctx))
 	if err != nil {
 		return nil, err
+	}
+	if restore.Point = point; !in.Body.SkipPreStart {
+		warnOfMigrations(point, s.snapshot(ctx, stack).Snapshot, stack)
 	}
 	return answer(restore)
 }
