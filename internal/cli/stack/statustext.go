@@ -203,6 +203,7 @@ func writeOptions(w io.Writer, paint cli.Palette, options []status.Option) {
 func writeVolumes(a *cli.App, w io.Writer, now time.Time, volumes []status.Protection, all bool) {
 	list := a.Table("VOLUME", "NEWEST COPY", "WHERE", "OFF-SITE", "RESTORED")
 	hidden := 0
+	var periods []string
 	for _, volume := range volumes {
 		if !all && len(volumes) > calmShown && len(volume.Problems) == 0 {
 			hidden++
@@ -218,6 +219,14 @@ func writeVolumes(a *cli.App, w io.Writer, now time.Time, volumes []status.Prote
 		if volume.Offsite != nil {
 			offsite = cli.Ago(now, volume.Offsite.Taken)
 		}
+		if window := volume.Window; window != nil && window.From != nil && window.Until != nil {
+			const layout = time.DateTime + " MST"
+			periods = append(periods, fmt.Sprintf("%s can be restored to any time between %s and %s\n",
+				volume.Volume, window.From.Local().Format(layout), window.Until.Local().Format(layout)))
+			if volume.Offsite == nil || window.Until.After(volume.Offsite.Taken) {
+				offsite = cli.Ago(now, *window.Until)
+			}
+		}
 		list.Add(volume.Volume, newest, where, offsite, restored(now, volume))
 	}
 	if len(volumes) > 0 {
@@ -225,6 +234,7 @@ func writeVolumes(a *cli.App, w io.Writer, now time.Time, volumes []status.Prote
 	}
 	if hidden < len(volumes) {
 		list.Write(w)
+		fmt.Fprint(w, strings.Join(periods, ""))
 	}
 	if hidden > 0 {
 		fmt.Fprintf(w, "… %s whose copies have no problems (-a shows them)\n", cli.Plural(hidden, "volume"))

@@ -3,6 +3,7 @@ package volume
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/url"
 	"slices"
@@ -37,7 +38,8 @@ func backupsCommand(a *cli.App) *cobra.Command {
 	return a.ListFlags(cli.WarnIfUnknown(&cobra.Command{
 		Use: "ls [STACK[/VOLUME]]", Short: "List volume backups and where they are stored", Args: cobra.MaximumNArgs(1),
 		Long: "List volume backups and where they are stored, oldest first. Backups are configured per service,\n" +
-			"with `x-gitswarm: {backup: …}` in the Compose file.",
+			"with `x-gitswarm: {backup: …}` in the Compose file. A continuous backup is listed as a window,\n" +
+			"with the period to which it can be restored.",
 		Example: "  gitswarm backup ls\n  gitswarm backup ls shop/data",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			client, err := a.Client()
@@ -80,7 +82,13 @@ func listBackups(ctx context.Context, client *cli.Client, volume ...string) ([]s
 
 func queryBackups(ctx context.Context, client *cli.Client, query url.Values) ([]status.Backup, error) {
 	backups := []status.Backup{}
-	return backups, client.Get(ctx, "/v1/volumes/backups", query, &backups)
+	query.Set("windows", "true")
+	err := client.Get(ctx, "/v1/volumes/backups", query, &backups)
+	if errors.Is(err, cli.ErrOlderDaemon) {
+		query.Del("windows")
+		err = client.Get(ctx, "/v1/volumes/backups", query, &backups)
+	}
+	return backups, err
 }
 
 func showBackups(a *cli.App, backups []status.Backup) {
@@ -96,6 +104,8 @@ func showBackups(a *cli.App, backups []status.Backup) {
 	for _, backup := range backups {
 		size, note := bytesize.Text(backup.Size), backup.Note
 		switch {
+		case backup.Window != nil:
+			note = strings.TrimSuffix(describeWindow(backup.Window, now)+"; "+windowProblem(backup.Window), "; ")
 		case backup.Ended == nil:
 			size, note = "", "in progress"
 		case backup.Problem != "":

@@ -69,6 +69,9 @@ func inspect(ctx context.Context, a *cli.App, name string) error {
 	for line := range strings.Lines(copiesTable(a, list)) {
 		fmt.Fprint(a.Stdout, "# ", line)
 	}
+	if slices.ContainsFunc(list, func(c status.VolumeCopy) bool { return c.Window != nil }) {
+		fmt.Fprintf(a.Stdout, "# A window is a continuous backup. To restore one of its moments: gitswarm volume restore %s --at TIME\n", name)
+	}
 	if slices.ContainsFunc(list, isSeed) {
 		fmt.Fprintf(a.Stdout, "# A seed is a loaded backup, masked if the volume has a mask, that other environments start with.\n"+
 			"# It cannot be restored. To look at its data: gitswarm volume open %s ID\n", name)
@@ -94,6 +97,8 @@ func copiesTable(a *cli.App, list []status.VolumeCopy) string {
 		}
 		if c.Complete {
 			taken = "now"
+		} else if c.Window != nil {
+			taken = describeWindow(c.Window, now)
 		} else if c.Taken != nil {
 			taken = cli.Pick(isSeed(c), "prepared ", "") + cli.Ago(now, *c.Taken)
 		}
@@ -113,6 +118,9 @@ func copyState(c status.VolumeCopy) string {
 	state := cmp.Or(c.Defect, cli.Pick(c.Verified, "verified", "not verified"))
 	if isSeed(c) {
 		state = "for other environments"
+	}
+	if c.Window != nil && windowProblem(c.Window) != "" {
+		state += ": " + windowProblem(c.Window)
 	}
 	if !c.Reachable {
 		return "unreachable, " + state

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -19,12 +20,14 @@ func openCommand(a *cli.App) *cobra.Command {
 		Use: "open STACK/VOLUME [COPY] [-- COMMAND…]", Short: "Run a command on a backup, next to the running service",
 		Long: "Load a copy of a volume's data into a second container of its service, and run a command there. COPY is an\n" +
 			"ID from `gitswarm volume inspect`, by default the newest backup, or else the data that was set aside last.\n" +
+			"With continuous backups, --at and --before select any moment, as in `gitswarm volume restore`.\n" +
 			"The default command is the database's client, logged in, or else a shell.\n\n" +
 			"The container has no network, routes or cron jobs. It is removed with all changes when the command ends.\n" +
 			"The service, its volume and COPY are not touched. Progress goes to standard error. The streams and the\n" +
 			"exit code are those of `gitswarm exec`.",
 		Example: "  gitswarm volume open shop/data\n" +
 			"  gitswarm volume open shop/data 20261221-031500 -- psql -U shop -c 'TABLE orders'\n" +
+			"  gitswarm volume open shop/data --at 10m\n" +
 			"  gitswarm volume open shop/uploads -- cat /uploads/logo.png > logo.png",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if names, _ := splitAtDash(cmd, args); len(names) < 1 || len(names) > 2 {
@@ -32,9 +35,12 @@ func openCommand(a *cli.App) *cobra.Command {
 			}
 			return nil
 		},
-		RunE: func(cmd *cobra.Command, args []string) error {
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			names, command := splitAtDash(cmd, args)
 			request := control.OpenCopyRequest{Volume: names[0], Args: command, Env: flags.Env, User: flags.User, WorkingDir: flags.Dir}
+			if request.PointSelector, err = pointOf(cmd, time.Now()); err != nil {
+				return err
+			}
 			if len(names) > 1 {
 				request.Copy = names[1]
 			}
@@ -47,6 +53,7 @@ func openCommand(a *cli.App) *cobra.Command {
 		},
 	}
 	flags.Add(cmd)
+	addPointFlags(cmd)
 	return cmd
 }
 

@@ -34,6 +34,8 @@ type restoreRequest struct {
 	SkipPreStart bool   `json:"skip_pre_start,omitempty"`
 	AllowPreview bool   `json:"allow_preview,omitempty"`
 	Mask         bool   `json:"mask,omitempty"`
+
+	control.PointSelector
 }
 
 const skipPreStartUsage = "do not run pre_start on the restored data, for example to get back from a bad migration"
@@ -48,6 +50,9 @@ func restoreCommand(a *cli.App) *cobra.Command {
 			"that was set aside, or standby, moved or found. The default is the latest backup or, if the volume is lost,\n" +
 			"missing or deleted, its newest copy of any kind. The command first shows which copy it takes, and whether\n" +
 			"a newer one exists. With --file, it restores a file from `gitswarm backup download`.\n\n" +
+			"With continuous backups, --at restores PostgreSQL to any moment of a period that `gitswarm backup ls` lists.\n" +
+			"--before takes the moment at which a change or commit began to deploy. Without continuous backups, it\n" +
+			"restores the last backup from before that moment.\n\n" +
 			"gitswarm first stops the services that use the volume, restores the backup into a separate copy, and checks\n" +
 			"that the service starts on that copy. Clients cannot reach the service meanwhile. Only then does the\n" +
 			"copy replace the volume, and the node keeps the previous contents for one day. If the restore fails or\n" +
@@ -67,8 +72,12 @@ func restoreCommand(a *cli.App) *cobra.Command {
 			"name one.",
 		Example: "  gitswarm volume restore shop/data --dry-run\n  gitswarm volume restore shop/data\n" +
 			"  gitswarm volume restore shop/data 20261221-031500 --node w2\n  gitswarm volume restore shop/data standby\n" +
+			"  gitswarm volume restore shop/data --at \"2027-01-08 16:59:30\"\n  gitswarm volume restore shop/data --before c-42\n" +
 			"  gitswarm volume restore shop/data --file shop.sql\n  gitswarm volume restore shop\n  gitswarm volume restore staging --from shop --mask",
-		RunE: func(cmd *cobra.Command, args []string) error {
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if request.PointSelector, err = pointOf(cmd, time.Now()); err != nil {
+				return err
+			}
 			if len(args) == 2 {
 				if request.Backup != "" || file != "" {
 					return errors.New("name the backup once: as COPY, with --backup or with --file")
@@ -96,7 +105,9 @@ func restoreCommand(a *cli.App) *cobra.Command {
 	flags.BoolVar(&request.Mask, "mask", false, "with --from: pass the backup through the mask of its x-gitswarm.backup")
 	flags.BoolVar(&dryRun, "dry-run", false, "only show which copy would be restored, and any newer ones")
 	flags.BoolVar(&cancel, "cancel", false, "cancel the restore that is in progress")
+	addPointFlags(cmd)
 	cmd.MarkFlagsMutuallyExclusive("cancel", "dry-run", "file")
+	cmd.MarkFlagsMutuallyExclusive("cancel", "file", "at", "before")
 	cmd.MarkFlagsMutuallyExclusive("file", "backup")
 	cmd.MarkFlagsMutuallyExclusive("file", "from")
 	cmd.MarkFlagsMutuallyExclusive("file", "mask")
@@ -107,6 +118,9 @@ func restoreCommand(a *cli.App) *cobra.Command {
 func planRestore(ctx context.Context, client *cli.Client, request *restoreRequest) (plan control.RestorePlan, err error) {
 	request.AnyCopy = true
 	err = client.Post(ctx, "/v1/volumes/restores/plan", request, &plan)
+	if request.hasPoint() { // no older daemon restores one
+		return plan, err
+	}
 	if failed, _ := errors.AsType[*failure.Failure](err); failed == nil || failed.Status != http.StatusNotFound && failed.Status != http.StatusUnprocessableEntity {
 		return plan, err
 	}
@@ -120,6 +134,8 @@ func planRestore(ctx context.Context, client *cli.Client, request *restoreReques
 	return plan, again
 }
 
+func (r restoreRequest) hasPoint() bool { return r.PointSelector != control.PointSelector{} }
+
 func isNotFound(err error) bool {
 	failed, ok := errors.AsType[*failure.Failure](err)
 	return ok && failed.Status == http.StatusNotFound
@@ -132,7 +148,7 @@ func runRestore(ctx context.Context, a *cli.App, request restoreRequest, dryRun 
 	}
 	plan, err := planRestore(ctx, client, &request)
 	switch {
-	case isNotFound(err) && !dryRun: // a daemon without plans; any other cause recurs below
+	case isNotFound(err) && !dryRun && !request.hasPoint(): // a daemon without plans; any other cause recurs below
 		plan.Backup.ID, plan.Replicas = request.Backup, request.Replicas
 	case err != nil:
 		return err
@@ -146,6 +162,9 @@ func runRestore(ctx context.Context, a *cli.App, request restoreRequest, dryRun 
 		if client.Post(ctx, failoverPath, failover, new(control.FailoverPlan)) == nil { // otherwise this volume is copied alone
 			return restoreByFailover(ctx, a, plan)
 		}
+	}
+	if plan.Point != nil {
+		request.PointSelector = plan.Point.Selector()
 	}
 	first := control.RestoreStep{Replicas: plan.Replicas, Backup: plan.Backup, Copy: plan.Copy, Replaces: plan.Replaces}
 	steps := append([]control.RestoreStep{first}, plan.Next...)
@@ -208,6 +227,9 @@ func showRestored(ctx context.Context, a *cli.App, r status.Restore, replaced st
 }
 
 func restoredFrom(r status.Restore) string {
+	if r.At != nil {
+		return "the continuous backup as of " + formatMoment(*r.At, time.Now())
+	}
 	if id := cmp.Or(r.Copy, r.Undo); id != "" {
 		return copies.Describe(id)
 	}

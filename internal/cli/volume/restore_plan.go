@@ -16,6 +16,7 @@ import (
 
 func showRestorePlan(w io.Writer, verb string, plan control.RestorePlan, masked bool, now time.Time) {
 	backup, source := plan.Backup, sourceOf(plan)
+	showPoint(w, plan.Point, now)
 	fmt.Fprintf(w, "%s %s on %s from %s\n", verb, plan.Volume+ofReplicas(plan.Replicas), plan.Node, describeSource(plan.Volume, backup, plan.Copy, now))
 	if masked {
 		fmt.Fprintf(w, "the data passes through the mask of %s\n", source)
@@ -29,12 +30,10 @@ func showRestorePlan(w io.Writer, verb string, plan control.RestorePlan, masked 
 	if plan.Copy != nil && plan.Copy.Defect != "" {
 		fmt.Fprintln(w, "warning: the copy is", plan.Copy.Defect)
 	}
-	for _, newer := range plan.Newer {
-		fmt.Fprintln(w, "newer:", describeNewerCopy(newer, plan, now))
+	if plan.Copy != nil && plan.Copy.Window != nil && windowProblem(plan.Copy.Window) != "" {
+		fmt.Fprintln(w, "warning:", windowProblem(plan.Copy.Window))
 	}
-	if len(plan.Newer) == 0 {
-		fmt.Fprintln(w, "no newer copy exists")
-	}
+	showNewer(w, plan, now)
 	if plan.Waits != "" {
 		fmt.Fprintln(w, "the restore has to wait:", plan.Waits)
 	}
@@ -42,7 +41,25 @@ func showRestorePlan(w io.Writer, verb string, plan control.RestorePlan, masked 
 		fmt.Fprintf(w, "then %s%s from %s\n", plan.Volume, ofReplicas(step.Replicas), describeSource(plan.Volume, step.Backup, step.Copy, now))
 	}
 	if source != plan.Volume { // the lines above are about the source
-		fmt.Fprintf(w, "the restore replaces any current data of %s, and sets it aside for a day\n", plan.Volume)
+		fmt.Fprintf(w, "the restore replaces any current data of %s, and sets it aside for a day, for `gitswarm volume undo %[1]s`\n", plan.Volume)
+	}
+}
+
+// showNewer says what a restore leaves out: the writes after a point in time, or else the copies with newer data.
+func showNewer(w io.Writer, plan control.RestorePlan, now time.Time) {
+	if plan.Point != nil && plan.Replaces != "" && sourceOf(plan) == plan.Volume {
+		taken := plan.Backup.Began
+		if plan.Copy != nil {
+			taken = plan.Copy.Taken
+		}
+		fmt.Fprintf(w, "%s; `gitswarm volume undo %s` brings them back within a day\n", writesSince(plan.Volume, taken, now), plan.Volume)
+		return
+	}
+	for _, newer := range plan.Newer {
+		fmt.Fprintln(w, "newer:", describeNewerCopy(newer, plan, now))
+	}
+	if len(plan.Newer) == 0 && plan.Point == nil {
+		fmt.Fprintln(w, "no newer copy exists")
 	}
 }
 
@@ -70,6 +87,8 @@ func describeSource(volume string, backup status.Backup, other *control.PlannedC
 	age := "taken " + cli.Ago(now, taken)
 	if other != nil && other.Kind == string(copies.Found) {
 		age = "of unknown age"
+	} else if other != nil && other.Kind == string(copies.Window) {
+		age = "as of " + formatMoment(taken, now)
 	}
 	return fmt.Sprintf("%s, %s (%s)", name, age, strings.Join(details, ", "))
 }

@@ -30,6 +30,8 @@ type stackRestoreRequest struct {
 	AllowPreview bool   `json:"allow_preview,omitempty"`
 	Mask         bool   `json:"mask,omitempty"`
 	DryRun       bool   `json:"dry_run,omitempty"`
+
+	control.PointSelector
 }
 
 // orWholeStack makes `volume restore` or `volume undo` cover a whole stack if its first argument names one.
@@ -57,6 +59,9 @@ func orWholeStack(a *cli.App, cmd *cobra.Command) *cobra.Command {
 		request := stackRestoreRequest{
 			Stack: stack, From: from, ID: text("backup"), DryRun: isSet("dry-run"), Mask: isSet("mask"),
 			SkipVerify: isSet("skip-verify"), SkipPreStart: isSet("skip-pre-start"), AllowPreview: isSet("allow-preview"),
+		}
+		if request.PointSelector, err = pointOf(cmd, time.Now()); err != nil {
+			return err
 		}
 		if len(args) > 1 && request.ID != "" {
 			return errors.New("name the backup once: as an argument or with --backup")
@@ -162,7 +167,9 @@ func restoreStack(ctx context.Context, a *cli.App, client *cli.Client, request s
 	if request.DryRun {
 		return a.Show(plan, func(bool) { showStackPlan(a.Stdout, "would restore", plan, time.Now()) })
 	}
-	if plan.NeedsBackup {
+	if plan.Point != nil {
+		request.PointSelector = plan.Point.Selector()
+	} else if plan.NeedsBackup {
 		var err error
 		if request.ID, err = backUpSource(ctx, a, client, plan); err != nil {
 			return err
@@ -218,6 +225,7 @@ func backUpSource(ctx context.Context, a *cli.App, client *cli.Client, plan cont
 }
 
 func showStackPlan(w io.Writer, verb string, plan control.StackRestore, now time.Time) {
+	showPoint(w, plan.Point, now)
 	for _, v := range plan.Volumes {
 		name := v.Volume + ofReplicas(v.Replicas) + cli.Pick(v.Masked, " (masked)", "")
 		if plan.NeedsBackup {
@@ -225,13 +233,20 @@ func showStackPlan(w io.Writer, verb string, plan control.StackRestore, now time
 			continue
 		}
 		from := copies.Copy{ID: v.Copy, Kind: copies.Kind(v.Kind)}.Describe() + cli.Pick(v.Source != v.Volume, " of "+v.Source, "")
-		fmt.Fprintf(w, "%s %s on %s from %s, taken %s\n", verb, name, v.Node, from, cli.Ago(now, *v.Taken))
+		age := cli.Pick(v.Kind == string(copies.Window), "as of "+formatMoment(*v.Taken, now), "taken "+cli.Ago(now, *v.Taken))
+		fmt.Fprintf(w, "%s %s on %s from %s, %s\n", verb, name, v.Node, from, age)
+		if plan.Point != nil && !v.New && v.Source == v.Volume {
+			fmt.Fprintln(w, writesSince(name, *v.Taken, now))
+		}
 	}
 	showSkipped(w, plan.Skipped)
 	for _, note := range plan.Notes {
 		fmt.Fprintln(w, "warning:", note)
 	}
 	fmt.Fprintf(w, "the restore stops stack %s%s\n", plan.Stack, cli.Pick(replacesData(plan), ", and sets its current data aside for a day", ""))
+	if plan.Point != nil && replacesData(plan) {
+		fmt.Fprintf(w, "`gitswarm volume undo %s` brings that data back\n", plan.Stack)
+	}
 }
 
 func replacesData(plan control.StackRestore) bool {
