@@ -37,6 +37,8 @@ type HistoryEntry struct {
 	Summary string `json:"summary,omitempty"`
 	Removes bool   `json:"removes,omitempty" doc:"the change removes the stack"`
 
+	Touched *time.Time `json:"touched,omitempty" doc:"when the change first touched a container of the stack; absent if it has not"`
+
 	Outcome      string        `json:"outcome" enum:"pending,waiting,running,succeeded,failed,rolled-back,superseded"`
 	SupersededBy string        `json:"supersededBy,omitempty"`
 	Rollback     RollbackState `json:"rollback" enum:"available,current,expired,undeployed"`

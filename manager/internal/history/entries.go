@@ -104,6 +104,7 @@ func entryOf(c *changelog.Change, part changelog.Part, stack swarm.StackRecord, 
 		Change: c.ID.String(), Kind: string(c.Kind), By: c.By, Summary: c.Summary,
 		Outcome: string(part.State.Outcome), SupersededBy: part.SupersededBy.String(),
 		Plan: part.Approval.Plan, ApprovedBy: part.Approval.By, Approved: optional(part.Approval.At),
+		Touched: optional(touched(c, &part)),
 	}
 	if at := slices.IndexFunc(rollouts, func(r status.Rollout) bool { return r.ID == part.Rollout }); at >= 0 {
 		entry.Rollout = withDetails(entry.Rollout, rollouts[at])
