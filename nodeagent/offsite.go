@@ -49,6 +49,8 @@ func (a *Agent) serveOffsite(ctx context.Context, up wire.Attached, request swar
 
 func (c *offsiteCall) run(ctx context.Context) error {
 	switch task := c.request.Task; {
+	case (task == swarm.UploadLog || task == swarm.UploadBase) && c.request.Exec != nil:
+		return c.uploadContinuous(ctx)
 	case offsite.IsIncremental(c.request.Backup):
 		return c.runRestic(ctx)
 	case task == swarm.CheckTarget:

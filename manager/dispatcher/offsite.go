@@ -11,8 +11,9 @@ import (
 )
 
 // Offsite has a node operate on a backup target and waits for the result. The output receives the
-// archive of swarm.PackSnapshot, and may otherwise be nil. A backup command's non-zero exit code is
-// an error that includes the tail of its stderr.
+// archive of swarm.PackSnapshot, or each line of swarm.UploadLog and swarm.UploadBase in one write as
+// it arrives, and may otherwise be nil. A backup command's non-zero exit code is an error that
+// includes the tail of its stderr.
 func (s *streams) Offsite(ctx context.Context, node swarm.NodeID, request swarm.OffsiteRequest, output io.Writer) (swarm.OffsiteResponse, error) {
 	a, err := s.open(ctx, node, wire.Open{Offsite: &request}, 0)
 	if err != nil {
