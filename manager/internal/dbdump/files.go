@@ -4,38 +4,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/manager/internal/dbdetect"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// servers are the databases that Detect recognizes, by the port that their images expose or by where
-// those keep their data.
-var servers = []struct {
-	kind swarm.DatabaseType
-	port string
-	dirs []string
-}{
-	{swarm.Postgres, "5432/tcp", []string{"/var/lib/postgresql", "/bitnami/postgresql"}},
-	{swarm.MySQL, "3306/tcp", []string{"/var/lib/mysql", "/bitnami/mysql", "/bitnami/mariadb"}},
-	{swarm.MongoDB, "27017/tcp", []string{"/data/db", "/bitnami/mongodb"}},
-	{swarm.Redis, "6379/tcp", nil},
-}
-
-// Detect returns the type of database that a service runs, or "". MariaDB counts as MySQL, whose
-// commands it shares, unless the service's backup policy names it.
-func Detect(service swarm.Service) swarm.DatabaseType {
-	if service.Backup != nil && service.Backup.Type != "" {
-		return service.Backup.Type
-	}
-	for _, server := range servers {
-		holdsData := func(m swarm.Mount) bool {
-			return slices.ContainsFunc(server.dirs, func(dir string) bool { return strings.HasPrefix(m.Target+"/", dir+"/") })
-		}
-		if slices.Contains(service.Image.Ports, server.port) || slices.ContainsFunc(service.Task.Mounts, holdsData) {
-			return server.kind
-		}
-	}
-	return ""
-}
+// Detect returns the type of database that a service runs, or "".
+func Detect(service swarm.Service) swarm.DatabaseType { return dbdetect.Type(service) }
 
 // AdoptFiles returns two commands for a container that has the files of another server and runs none.
 // The first prints UID:GID of the files, or nothing if the volume has none. The second must run as that
