@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -23,6 +24,7 @@ func Bounded(text string) string {
 type Stack struct {
 	swarm.StackRecord              // zero if the stack does not exist
 	Variables         swarm.Digest // the stored ones
+	Now               time.Time    // of the command that is applied
 }
 
 // Follow returns an open part of a change of the given kind, brought up to date with its stack.
@@ -33,9 +35,7 @@ func Follow(kind Kind, part Part, stack Stack) Part {
 	before := part
 	state := part.followJoint(kind, stack, part.follow(kind, stack))
 	part.keepEarlierPlan(before)
-	if part.Touched.IsZero() && part.carriedOutBy(stack.Rollout) {
-		part.Touched = stack.Rollout.Touched
-	}
+	part.noteTouched(before, stack)
 	proceeds := state.Outcome == Pending || state.Outcome == Running
 	scalesAnyway := kind == Scale && !stack.IsStopped()
 	if proceeds && stack.Frozen() && !stack.Leaves() && !scalesAnyway {
@@ -44,6 +44,19 @@ func Follow(kind Kind, part Part, stack Stack) Part {
 	state.Reason = Bounded(state.Reason)
 	part.State = state
 	return part
+}
+
+// noteTouched sets Touched once. A rollout that takes over the replicas of another has touched them from its start,
+// but may then wait for a backup, which must count as made before the part.
+func (p *Part) noteTouched(before Part, stack Stack) {
+	rollout := stack.Rollout
+	if !p.Touched.IsZero() || !p.carriedOutBy(rollout) || rollout.Phase == swarm.PhaseWaiting {
+		return
+	}
+	p.Touched = rollout.Touched
+	if tookOver := rollout.Touched.Equal(rollout.Began); tookOver && before.Rollout == rollout.ID {
+		p.Touched = stack.Now
+	}
 }
 
 // carriedOutBy reports whether a rollout deploys the part.

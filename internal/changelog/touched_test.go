@@ -29,3 +29,14 @@ func TestAPartKeepsWhenItsFirstRolloutTouchedATask(t *testing.T) {
 		}
 	}
 }
+
+func TestAPartThatTookOverReplicasIsTouchedWhenItsWaitEnds(t *testing.T) {
+	next, began := swarm.Rendered{Content: "next"}, time.Unix(1, 0)
+	stack := Stack{StackRecord: swarm.StackRecord{Name: "shop", Accepted: next}, Now: began}
+	stack.Rollout = swarm.Rollout{ID: 2, To: next, Phase: swarm.PhaseWaiting, Began: began, Touched: began}
+	part := Follow(Commit, Part{Stack: "shop", To: next, FirstRollout: 2}, stack)
+	stack.Rollout.Phase, stack.Now = swarm.PhaseProgressing, began.Add(time.Minute)
+	if part = Follow(Commit, part, stack); !part.Touched.Equal(stack.Now) {
+		t.Errorf("touched at %v, want %v", part.Touched, stack.Now)
+	}
+}

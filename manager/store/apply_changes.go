@@ -103,7 +103,7 @@ func (ch *change) openChange(c Command, next changelog.Change) error {
 
 func (ch *change) stackState(name swarm.StackName) changelog.Stack {
 	record, _ := ch.view().Stack(name)
-	return changelog.Stack{StackRecord: record, Variables: ch.variables(record.Source, name, false)}
+	return changelog.Stack{StackRecord: record, Variables: ch.variables(record.Source, name, false), Now: ch.now}
 }
 
 // followed returns a stack's parts of open changes as they are after the command.
