@@ -11,6 +11,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
+	"github.com/gitswarm/gitswarm/manager/internal/migration"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/status"
@@ -66,7 +67,7 @@ func clientsIn(view *store.View, record swarm.StackRecord, stack *swarm.Stack, j
 	mounts := func(s swarm.Service) bool {
 		return slices.Contains(placement.MountedVolumes(record.Name, s), job.Volume)
 	}
-	migrates := func(s swarm.Service) bool { return len(stack.PreStartSteps(s.Name)) > 0 || stack.Awaits(s.Name) }
+	migrates := func(s swarm.Service) bool { return migration.Defines(stack, s.Name) }
 	servers := dependenciesOf(services, job.Service.Name())
 	// Other replicas keep serving their own data, so their connections stay valid.
 	replaced := ownership.ReplacedBy(job.Restore, view.CopiesOf(job.Volume))
@@ -87,7 +88,8 @@ func clientsIn(view *store.View, record swarm.StackRecord, stack *swarm.Stack, j
 		case slices.ContainsFunc(s.DependsOn, func(d swarm.Dependency) bool { return slices.Contains(names, d.Service) }):
 			return true
 		case !own:
-			return migrates(s) && isDatabase(job.service) && shareNetwork(view, record.Name, s, job)
+			return migrates(s) && isDatabase(job.service) &&
+				migration.ShareNetwork(view.Networks(), record.Name, s, job.Service.Stack(), job.service)
 		}
 		return !slices.Contains(servers, s.Name) && (migrates(s) || isDatabase(job.service) && !isDatabase(s))
 	}
@@ -315,20 +317,4 @@ func (t *term) missingData(ctx context.Context, r swarm.Restore) string {
 		}
 	}
 	return ""
-}
-
-// shareNetwork reports whether a service of another stack can reach the service of a restore.
-func shareNetwork(view *store.View, stack swarm.StackName, service swarm.Service, job *restoreJob) bool {
-	networks := view.Networks()
-	find := func(stack swarm.StackName, a swarm.Attachment) swarm.NetworkID {
-		exists := func(id swarm.NetworkID) bool {
-			return slices.ContainsFunc(networks, func(n swarm.AllocatedNetwork) bool { return n.ID == id })
-		}
-		return swarm.FindNamedNetwork(stack, a.Network, exists, func(name string) swarm.NetworkID {
-			return swarm.NetworkKnownAs(slices.Values(networks), name)
-		})
-	}
-	return slices.ContainsFunc(service.Task.Networks, func(a swarm.Attachment) bool {
-		return slices.ContainsFunc(job.service.Task.Networks, func(b swarm.Attachment) bool { return find(stack, a) == find(job.Service.Stack(), b) })
-	})
 }
