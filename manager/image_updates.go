@@ -30,6 +30,7 @@ type imageUpdates struct {
 
 func (m *Manager) setUpImageUpdates() {
 	m.updates.gate.Backups, m.updates.forges = adaptForImageUpdates(m.config)
+	m.updates.gate.Contents = m.content
 	m.updates.controller = imageupdate.New(imageupdate.Config{
 		Store: m.store, Registry: m.registry, Git: m.config.Syncer, Sources: updateSources{m}, Contents: m.content, Log: m.log,
 		Blob: m.blobs.Get, Platform: func() string { return platform(m.placer.Nodes()) },
@@ -46,16 +47,9 @@ func (m *Manager) SigningKey(ctx context.Context) (string, error) {
 	return m.updates.controller.SigningKey(ctx)
 }
 
-// awaitBackups adds an obstacle while an image update waits for its backups, and reports whether it did.
+// awaitBackups adds an obstacle while a rollout waits for its recovery points, and reports whether it did.
 func (a *advancer) awaitBackups(ctx context.Context, view *store.View, stack *reconciler.View, now time.Time) bool {
-	if len(stack.Obstacles) > 0 {
-		return false
-	}
-	reason := a.updates.gate.Hold(ctx, view, *stack, now)
-	if reason != "" {
-		stack.Obstacles = []string{reason}
-	}
-	return reason != ""
+	return len(stack.Obstacles) == 0 && a.updates.gate.Hold(ctx, view, stack, now)
 }
 
 // pollBackups returns when to reconcile a stack that waits for backups and is otherwise due at askAt.
@@ -66,14 +60,21 @@ func pollBackups(askAt, now time.Time) time.Time {
 	return askAt
 }
 
-// planImageUpdates adds the backups that precede the rollout to a plan, and warns of update policies
-// that cannot work.
-func (c *candidate) planImageUpdates(plan *control.StackPlan) {
+// planRecoveryPoints adds the recovery points that precede the rollout to a plan.
+func (p *planner) planRecoveryPoints(ctx context.Context, stack reconciler.View, plan *control.StackPlan) {
+	points, err := p.updates.gate.RecoveryPoints(ctx, p.view, stack, p.store.Now())
+	if err != nil {
+		plan.Waits = append(plan.Waits, "would wait: "+err.Error())
+	}
 	var steps []swarm.Step
-	for _, volume := range versions.VolumesToBackUp(c.healthy, c.stack) {
-		steps = append(steps, swarm.Step{Verb: swarm.Adjust, Stack: plan.Name, Why: "volume " + volume.Shown() + " is backed up before the image update"})
+	for _, point := range points {
+		steps = append(steps, swarm.Step{Verb: swarm.Adjust, Stack: plan.Name, Why: point.Describe()})
 	}
 	plan.Plan.Steps = slices.Insert(plan.Plan.Steps, 0, steps...)
+}
+
+// planImageUpdates warns of update policies that cannot work.
+func (c *candidate) planImageUpdates(plan *control.StackPlan) {
 	for _, s := range c.stack.Services {
 		if !versions.Tracked(s) {
 			continue

@@ -178,7 +178,7 @@ func (a *advancer) advance(ctx context.Context, view *store.View, name swarm.Sta
 		return time.Time{}, fmt.Errorf("advance %s: %w", name, err)
 	}
 	readAt := a.awaitBuckets(ctx, view, &stack, now)    // before a volume starts empty
-	backingUp := a.awaitBackups(ctx, view, &stack, now) // before an image update
+	backingUp := a.awaitBackups(ctx, view, &stack, now) // before an image update or a migration
 
 	decision, seeded, err := a.decide(ctx, view, stack, now) // reconciler.Advance
 	if err != nil {

@@ -353,6 +353,9 @@ func (p *planner) stack(ctx context.Context, c *candidate, declared []swarm.Allo
 	if plan.Problem == nil && len(obstacles) > 0 {
 		plan.Problem = &swarm.Problem{Kind: swarm.ProblemWaiting, Text: obstacles[0]}
 	}
+	if !c.preview {
+		p.planRecoveryPoints(ctx, stackView, &plan)
+	}
 	c.planImageUpdates(&plan)
 	if len(plan.Plan.Steps) > 0 {
 		plan.Ports = c.plannedPorts()

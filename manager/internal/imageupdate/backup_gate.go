@@ -9,7 +9,6 @@ import (
 	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/internal/imageupdate/versions"
-	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/reconciler"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -23,10 +22,11 @@ type Backups interface {
 // BackupPoll is how often a rollout that a BackupGate holds must be evaluated.
 const BackupPoll = 5 * time.Second
 
-// A BackupGate holds the rollout of an image update until the stack's volumes are backed up. It
+// A BackupGate holds the rollout of an image update or a migration until its RecoveryPoints exist. It
 // decides from the backup records alone, so a new leader does not repeat a finished backup.
 type BackupGate struct {
-	Backups Backups // nil if this manager makes no backups
+	Backups  Backups // nil if this manager makes no backups
+	Contents func(context.Context, swarm.Digest) (*swarm.Stack, error)
 
 	running  sync.WaitGroup
 	mu       sync.Mutex
@@ -40,28 +40,42 @@ type attempt struct {
 	err     error
 }
 
-// Hold returns why a stack's rollout must wait, or "". It starts the backups in the background. Call
-// it only if nothing else holds the rollout, so that the backups are as recent as possible.
-func (g *BackupGate) Hold(ctx context.Context, view *store.View, stack reconciler.View, now time.Time) string {
-	record := stack.Record
-	if g.Backups == nil || !versions.AwaitsBackup(record) {
-		return ""
+// Hold adds an obstacle while a stack's rollout must wait, and reports whether it did. It starts the backups in the
+// background. Call it only if nothing else holds the rollout, so that the backups are as recent as possible.
+func (g *BackupGate) Hold(ctx context.Context, view *store.View, stack *reconciler.View, now time.Time) bool {
+	if g.Backups == nil || !versions.AwaitsBackup(stack.Record) {
+		return false
 	}
-	volumes := slices.DeleteFunc(versions.VolumesToBackUp(stack.Healthy, stack.Accepted), func(id swarm.VolumeID) bool {
-		kept, _ := placement.VolumesNamed(view, id)
-		return len(kept) == 0 && len(copies.Of(id, view.DataState(id)).OfKind(copies.Backup)) == 0 // it has never had data
+	points, err := g.RecoveryPoints(ctx, view, *stack, now)
+	if err != nil {
+		stack.Obstacles, stack.Barred = []string{"cannot tell which volumes to back up before the migration: " + err.Error()}, true
+		return true
+	}
+	points = slices.DeleteFunc(points, func(p versions.Point) bool {
+		return p.Free || p.Reason == versions.ImageUpdate && versions.Continues(stack.Record)
 	})
-	if record.Rollout.To.Content != record.Accepted.Content || record.Rollout.Phase != swarm.PhaseWaiting {
-		wait, _ := versions.BackupStep(volumes, nil, now, now) // the rollout must be recorded first
+	reason := g.backUp(ctx, view, *stack, points, now)
+	if reason != "" {
+		stack.Obstacles = []string{reason}
+		stack.Barred = slices.ContainsFunc(points, func(p versions.Point) bool { return p.Reason != versions.ImageUpdate })
+	}
+	return reason != ""
+}
+
+// backUp starts the next backup that the points need, and returns why the rollout must wait, or "".
+func (g *BackupGate) backUp(ctx context.Context, view *store.View, stack reconciler.View, points []versions.Point, now time.Time) string {
+	rollout := stack.Record.Rollout
+	if rollout.To.Content != stack.Record.Accepted.Content || rollout.Phase != swarm.PhaseWaiting {
+		wait, _ := versions.BackupStep(points, nil, now, now) // the rollout must be recorded first
 		return wait
 	}
 	var backups []swarm.Backup
-	for _, volume := range volumes {
-		backups = append(backups, completeRounds(view.DataState(volume), stack, volume, view.VolumeOwner(volume))...)
+	for _, p := range points {
+		backups = append(backups, completeRounds(view.DataState(p.Volume), stack, p.Volume, view.VolumeOwner(p.Volume))...)
 	}
-	wait, start := versions.BackupStep(volumes, backups, record.Rollout.Began, now)
-	if start != "" {
-		if err := g.begin(ctx, start, record.Rollout.ID); err != nil {
+	wait, start := versions.BackupStep(points, backups, rollout.Began, now)
+	if start.Volume != "" {
+		if err := g.begin(ctx, start.Volume, start.Reason, rollout.ID); err != nil {
 			return versions.BackupFailed(start, err.Error())
 		}
 	}
@@ -97,7 +111,7 @@ func completeRounds(state copies.State, stack reconciler.View, volume swarm.Volu
 }
 
 // begin starts a backup unless that was just tried, and returns why the last attempt could not start.
-func (g *BackupGate) begin(ctx context.Context, volume swarm.VolumeID, rollout uint64) error {
+func (g *BackupGate) begin(ctx context.Context, volume swarm.VolumeID, reason versions.Reason, rollout uint64) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	last, tried := g.attempts[volume]
@@ -112,7 +126,7 @@ func (g *BackupGate) begin(ctx context.Context, volume swarm.VolumeID, rollout u
 	}
 	g.attempts[volume] = attempt{rollout: rollout, err: last.err}
 	g.running.Go(func() {
-		_, err := g.Backups.Begin(ctx, volume, "image update")
+		_, err := g.Backups.Begin(ctx, volume, reason.Name)
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		g.attempts[volume] = attempt{rollout, time.Now(), err}

@@ -195,7 +195,8 @@ func TestUpdateAfterARollbackRevertsTheOtherFailedImages(t *testing.T) {
 }
 
 func TestOnlyUpdatesWaitForBackups(t *testing.T) {
-	expect(t, fmt.Sprint(VolumesToBackUp(content("1.0"), content("1.1"))), "[shop/db shop/web]")
+	want := []Point{{Volume: "shop/db", Reason: ImageUpdate}, {Volume: "shop/web", Reason: ImageUpdate}}
+	expect(t, fmt.Sprint(VolumesToBackUp(content("1.0"), content("1.1"))), fmt.Sprint(want))
 	expect(t, len(VolumesToBackUp(content("1.0"), content("1.0"))), 0)
 	expect(t, len(VolumesToBackUp(nil, content("1.0"))), 0)
 	next := content("1.1")
@@ -234,8 +235,9 @@ func TestRolloutNeedsARecentBackupOfEveryVolume(t *testing.T) {
 		"repaired":        {slices.Concat(failed, good("s/a", 2, 3)), 3, true, "s/b"},
 		"interrupted":     {interrupted, 2, true, "s/a"},
 	} {
-		if wait, next := BackupStep([]swarm.VolumeID{"s/a", "s/b"}, c.backups, start, at(c.now)); (wait != "") != c.waits || next != c.start {
-			t.Errorf("%s: waits for %q and starts %q", name, wait, next)
+		wait, next := BackupStep([]Point{{Volume: "s/a"}, {Volume: "s/b"}}, c.backups, start, at(c.now))
+		if (wait != "") != c.waits || next.Volume != c.start {
+			t.Errorf("%s: waits for %q and starts %q", name, wait, next.Volume)
 		}
 	}
 }
