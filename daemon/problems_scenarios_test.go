@@ -174,6 +174,18 @@ var problemScenarios = map[status.Code]problemScenario{
 	"rollout-failed":      always(func(c *problemCluster) { c.roll(swarm.PhaseFailed) }),
 	"rollout-paused":      always(func(c *problemCluster) { c.roll(swarm.PhasePaused) }),
 	"rolled-back":         always(func(c *problemCluster) { c.roll(swarm.PhaseRolledBack) }),
+	"data-not-rolled-back": always(func(c *problemCluster) {
+		freshBackup(c)
+		migrating := &swarm.Stack{Services: []swarm.Service{{Name: "new"}, {Name: "new.pre_start[0]", PreStart: &swarm.PreStart{Service: "new"}}}}
+		c.Content = func(digest swarm.Digest) (*swarm.Stack, bool) {
+			if digest == secondCommit.Content {
+				return migrating, true
+			}
+			return c.content, true
+		}
+		undone := swarm.Ended{ID: 2, To: secondCommit, Phase: swarm.PhaseRolledBack, PreStart: []swarm.PreStartResult{{Step: "new.pre_start[0]"}}}
+		c.stack().History = append([]swarm.Ended{undone}, c.stack().History...)
+	}),
 	"rolled-back-manually": always(func(c *problemCluster) {
 		c.push(swarm.ProblemQuarantine)
 		c.stack().Quarantine = []swarm.Quarantined{{Content: secondCommit.Content, Revision: secondCommit.Revision, Why: swarm.ManualRollback}}

@@ -58,7 +58,7 @@ func (s Snapshot) problemsOf(r swarm.StackRecord, stack Stack) []Problem {
 	}
 
 	crashes := s.crashProblems(r)
-	found = slices.Concat(found, crashes, s.incompleteDataProblems(r), s.missingDirectoryProblems(r))
+	found = slices.Concat(found, crashes, s.incompleteDataProblems(r), s.missingDirectoryProblems(r), s.migrationProblems(r))
 	settled := stack.Sync != Rolling && stack.Sync != Failed && stack.Sync != Paused
 	first := slices.IndexFunc(stack.Services, lacksReplicas)
 	if settled && !s.awaitsFirstRollout(r) && (stack.Runtime == RuntimeDown || stack.Runtime == RuntimeDegraded) && first >= 0 {

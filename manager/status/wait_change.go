@@ -76,6 +76,11 @@ func (w wait) judge(r swarm.StackRecord) (Outcome, bool) {
 			outcome.Text += " → gitswarm approve " + plan
 		}
 	}
+	if outcome.Code == CodeFailed { // after a success, the CLI lists the remaining problems
+		for _, p := range w.migrationProblems(r) {
+			outcome.Text += strings.TrimSuffix("\n"+p.Subject+": "+p.Text+" → "+p.Action.command, " → ")
+		}
+	}
 	return outcome, ended
 }
 
