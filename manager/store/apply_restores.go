@@ -3,6 +3,7 @@ package store
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -107,6 +108,8 @@ func (ch *change) restoreEvent(r swarm.Restore) {
 	text, backup := "", "backup "+r.Backup
 	if r.Staging.Copy != "" {
 		backup = copies.Describe(r.Staging.Copy)
+	} else if r.Staging.Window != "" {
+		backup = copies.Describe(r.Staging.Window) + " at " + r.Staging.At.UTC().Format(time.DateTime) + " UTC"
 	} else if r.Staging.Undo != "" {
 		backup = "the data that " + ch.hostname(r.To) + " had set aside"
 	}

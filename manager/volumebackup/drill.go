@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -52,6 +53,9 @@ func (t *term) beginRequestedDrill(ctx context.Context, volume swarm.VolumeID, i
 	}
 	backups := readableBackups(view, volume, "")
 	if id != "" {
+		for _, window := range copiesOf(view, volume).OfKind(copies.Window).Where(copies.Copy.Readable) {
+			backups = append(backups, asBackup(window))
+		}
 		backups = slices.DeleteFunc(backups, func(b swarm.Backup) bool { return b.ID != id })
 	}
 	switch {
@@ -62,7 +66,7 @@ func (t *term) beginRequestedDrill(ctx context.Context, volume swarm.VolumeID, i
 	}
 	backup := backups[len(backups)-1]
 	if running, ok := runningDrill(view); ok {
-		if running.Volume == volume && running.Backup == backup.ID {
+		if running.Volume == volume && cmp.Or(running.Backup, running.Staging.Window) == backup.ID {
 			return running, nil
 		}
 		return swarm.Restore{}, fmt.Errorf("a drill of volume %s is in progress, and only one runs at a time; try again when `gitswarm events` shows its result", running.Volume.Shown())
@@ -88,6 +92,9 @@ func (t *term) reconcileDrills(ctx context.Context, targets []target) error {
 		}
 		if tried, ok := t.drills.Load(s.volume); ok && now.Sub(tried.(time.Time)).Abs() < min(failureBackoff, cmp.Or(every, failureBackoff)) {
 			continue
+		}
+		if window, due := windowDrillDue(view, s, now); due.Before(earliest) && (every > 0 || atRest(view, s, now)) {
+			next, backup, earliest = s, window, due
 		}
 		backups := readableBackups(view, s.volume, "")
 		if len(backups) == 0 {

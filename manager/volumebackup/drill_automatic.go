@@ -79,7 +79,7 @@ func (t *term) beginAutomaticDrill(ctx context.Context, s target, backup swarm.B
 	}
 	// A file backup is checked against its digests. Whether the service starts without a network
 	// would say nothing about it.
-	job.Staging.Automatic, job.Staging.SkipVerify = true, backup.Files
+	job.Staging.Automatic, job.Staging.SkipVerify = true, backup.Files && job.Staging.Window == ""
 	t.jobs.Start(ctx, automaticDrillKey, func(ctx context.Context) error {
 		if err := cmp.Or(checkContained(job), t.checkRoom(ctx, job)); err != nil {
 			return t.recordSkipped(ctx, s.service.Stack(), s.volume, err)
@@ -162,7 +162,7 @@ func automaticFailure(view *store.View, job restoreJob, cause error) swarm.Resto
 // cancelAutomaticDrill ends the automatic drill of a backup that is about to be deleted, if there is one.
 func (m *Controller) cancelAutomaticDrill(ctx context.Context, volume swarm.VolumeID, backup string) error {
 	for _, r := range m.Store.View().RestoresOf(volume) {
-		if !r.Staging.Automatic || r.Backup != backup || r.Phase >= swarm.RestoreDone {
+		if !r.Staging.Automatic || cmp.Or(r.Backup, r.Staging.Window) != backup || r.Phase >= swarm.RestoreDone {
 			continue
 		}
 		err := m.runOnLeader(ctx, func(ctx context.Context, t *term) error {

@@ -21,6 +21,9 @@ func (t *term) recordDrill(ctx context.Context, r swarm.Restore) error {
 	if r.Staging.Failure == swarm.RestoreCanceled {
 		t.drills.Delete(r.Volume) // it only yielded, so it need not back off
 	}
+	if r.Staging.Window != "" {
+		return t.recordWindowDrill(ctx, r)
+	}
 	if err := t.recordHistory(ctx, r); err != nil {
 		return err
 	}

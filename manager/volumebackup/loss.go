@@ -121,6 +121,9 @@ func (m *Controller) amendIfKept(ctx context.Context, amend store.AmendBackup) e
 // explainFailure classifies a failure of stage. If the backup is at fault, the error names
 // the backup to restore instead.
 func (t *term) explainFailure(ctx context.Context, job restoreJob, cause error) (swarm.RestoreFailure, error) {
+	if job.Staging.Window != "" {
+		return t.explainWindowFailure(job, cause)
+	}
 	if job.Staging.Copy != "" || job.copiesSeed {
 		return t.failureKind(job, cause), cause
 	}

@@ -105,10 +105,10 @@ func (t *term) planOpen(ctx context.Context, view *store.View, choice chooser) (
 		return job, err
 	}
 	job.Staging.Open, job.Staging.SkipVerify = true, false
-	if from.Kind != copies.Backup {
+	if from.Kind != copies.Backup && from.Kind != copies.Window {
 		job.Node = from.Node // the files need not cross the network
 	}
-	if err := t.readFrom(view, &job, from); err != nil {
+	if err := t.readFrom(view, &job, from, choice.request.Point); err != nil {
 		return job, err
 	}
 	return job, t.place(ctx, view, &job)

@@ -21,8 +21,14 @@ var errOlderManagers = errors.New("some managers run an older build; run `gitswa
 // candidates returns the up-to-date list of the copies that a request chooses from.
 func (m *Controller) candidates(ctx context.Context, request control.RestoreRequest) (copies.List, error) {
 	source := cmp.Or(request.From, request.Volume)
-	if err := m.refreshCopies(ctx, source); err != nil && request.Backup == "" && request.Copy == "" {
+	id := cmp.Or(request.Backup, request.Copy)
+	if err := m.refreshCopies(ctx, source); err != nil && (id == "" || copies.IsWindow(id)) {
 		return nil, err
+	}
+	if id == "" || copies.IsWindow(id) {
+		if err := m.awaitUpload(ctx, source, request.Point); err != nil {
+			return nil, err
+		}
 	}
 	if request.Backup == "" && (request.AnyCopy || request.Copy != "") {
 		return m.listCopies(ctx, source), nil
@@ -48,6 +54,9 @@ func isNone(err error) bool {
 
 // copyFor returns the copy that the request names, or else the default for the slots.
 func (c chooser) copyFor(slots swarm.SlotSet) (from copies.Copy, err error) {
+	if !c.request.Point.Time.IsZero() || copies.IsWindow(cmp.Or(c.request.Backup, c.request.Copy)) {
+		return c.copyAtPoint(slots)
+	}
 	if c.request.Backup != "" {
 		return findBackupCopy(c.view, c.list, c.source(), c.request.Backup)
 	}
@@ -136,15 +145,15 @@ func findBackupCopy(view *store.View, list copies.List, volume swarm.VolumeID, i
 	return none, fmt.Errorf("backup %s is on node %s, which is unreachable", id, hostname(view, c.Node))
 }
 
-// asBackup returns the record of a backup. Files on a node are described like a file backup, because a
-// restore treats them alike once they are in the staged copy.
+// asBackup returns the record of a backup. Files on a node and a window are described like a file backup,
+// because a restore treats them alike once they are in the staged copy.
 func asBackup(c copies.Copy) swarm.Backup {
 	if c.Backup.ID != "" {
 		return c.Backup
 	}
 	return swarm.Backup{
 		Volume: c.Volume, ID: c.ID, From: c.Node, Node: c.Node, Began: c.Taken, Ended: c.Taken,
-		Files: true, Size: c.Size, Stamp: c.Stamp, Slots: c.Slots,
+		Files: true, Size: c.Size, Stamp: c.Stamp, Slots: c.Slots, Offsite: swarm.OffsiteCopy{Target: c.Target},
 	}
 }
 
@@ -184,10 +193,13 @@ func failsOver(view *store.View, request control.RestoreRequest, job restoreJob)
 	return ownStandby && homeLost && whole && !elsewhere
 }
 
-// readFrom makes a job from newJob read a copy of any kind.
-func (t *term) readFrom(view *store.View, job *restoreJob, from copies.Copy) error {
+// readFrom makes a job from newJob read a copy of any kind. Only a window needs the point.
+func (t *term) readFrom(view *store.View, job *restoreJob, from copies.Copy, point control.Point) error {
 	if job.from = from; from.Kind == copies.Backup {
 		return nil
+	}
+	if from.Kind == copies.Window {
+		return job.readWindow(point)
 	}
 	if from.Kind == copies.Seed && from.Node == "" { // see recipe.seed
 		job.Staging.Seed, job.copiesSeed = from.ID, true
@@ -221,6 +233,9 @@ func (t *term) unpackCopy(ctx context.Context, job *restoreJob) error {
 }
 
 func (job *restoreJob) describeSource() string {
+	if job.Staging.Window != "" {
+		return copies.Describe(job.Staging.Window) + " at " + formatPoint(job.Staging.At)
+	}
 	if job.Staging.Copy != "" {
 		return copies.Describe(job.Staging.Copy)
 	}

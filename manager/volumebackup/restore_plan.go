@@ -90,6 +90,9 @@ func (t *term) planMasked(ctx context.Context, view *store.View, l layout, reque
 	if from.Volume == request.Volume {
 		return restoreJob{}, errors.New("masking would destroy the volume's own data; name another volume with --from")
 	}
+	if from.Kind == copies.Window {
+		return restoreJob{}, errors.New("a continuous backup cannot be masked; leave out the time, and name a dump from `gitswarm backup ls`")
+	}
 	r, err := t.maskingRecipe(ctx, view, from)
 	if err != nil {
 		return restoreJob{}, err
@@ -114,7 +117,7 @@ func (t *term) planStaged(ctx context.Context, view *store.View, l layout, reque
 	if job, err = t.newJob(ctx, view, s, backup); err != nil {
 		return job, err
 	}
-	if err := t.readFrom(view, &job, from); err != nil {
+	if err := t.readFrom(view, &job, from, request.Point); err != nil {
 		return job, err
 	}
 	job.Slots, job.next, job.Staging.OnlyIfLost, job.Staging.SkipPreStart = steps[0].slots, steps[1:], request.OnlyIfLost, request.SkipPreStart
@@ -155,6 +158,9 @@ func (t *term) planDrill(ctx context.Context, view *store.View, s target, backup
 		return restoreJob{}, errors.New("a restore or restore drill of the volume is in progress; see `gitswarm status`")
 	}
 	job, err := t.newDrill(ctx, view, s, backup)
+	if window, is := copiesOf(view, s.volume).OfKind(copies.Window).Named(backup.ID, "").Newest(); is && err == nil {
+		err = t.readFrom(view, &job, window, control.Point{})
+	}
 	if err != nil {
 		return job, err
 	}

@@ -112,7 +112,8 @@ func (m *Controller) stackCandidates(ctx context.Context, request control.StackR
 	lists := make(map[swarm.VolumeID]copies.List)
 	for _, volume := range <-found {
 		source := sourceVolume(m.Store.View(), volume, cmp.Or(request.From, request.Stack))
-		if lists[source], err = m.candidates(ctx, control.RestoreRequest{Volume: volume, From: source, Copy: request.ID, AnyCopy: true}); err != nil {
+		one := control.RestoreRequest{Volume: volume, From: source, Copy: request.ID, AnyCopy: true, Point: request.Point}
+		if lists[source], err = m.candidates(ctx, one); err != nil {
 			return nil, err
 		}
 		lists[source] = lists[source].WithoutSeeds()

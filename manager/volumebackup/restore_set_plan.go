@@ -45,6 +45,9 @@ func (t *term) planRestoreSet(ctx context.Context, view *store.View, request con
 	if request.Mask && request.From == "" {
 		return p, errors.New("masking would destroy the stack's own data; name another stack with --from")
 	}
+	if request.ID != "" && !request.Point.Time.IsZero() {
+		return p, errors.New("an ID and a time each select the data; leave out one of them")
+	}
 	if p.data.record.Preview != nil && request.From != "" && !request.AllowPreview {
 		return p, fmt.Errorf("it is a preview, so the code of a pull request could read the data of %s; to restore it anyway, pass --allow-preview", request.From)
 	}
@@ -76,6 +79,9 @@ func (t *term) planRestoreSet(ctx context.Context, view *store.View, request con
 	return p, nil
 }
 
+// takesNewest reports whether the request leaves the choice of the data to the plan.
+func (p *setPlan) takesNewest() bool { return p.request.ID == "" && p.request.Point.Time.IsZero() }
+
 // sourceVolume returns the volume of a stack that has the same name as another stack's volume.
 func sourceVolume(view *store.View, volume swarm.VolumeID, from swarm.StackName) swarm.VolumeID {
 	if from == view.VolumeOwner(volume) {
@@ -105,7 +111,7 @@ func (t *term) planVolume(ctx context.Context, view *store.View, p *setPlan, vol
 		}
 	}
 	chosen, err := p.choose(view, l, source, list)
-	refresh := p.request.From != "" && p.request.ID == "" && list.Intact()
+	refresh := p.request.From != "" && p.takesNewest() && list.Intact()
 	stale := slices.ContainsFunc(chosen, func(c copies.Copy) bool { return p.now.Sub(c.Taken) > recentBackup })
 	p.NeedsBackup = p.NeedsBackup || refresh && p.request.DryRun && (err != nil || stale)
 	if skip, ok := errors.AsType[skipError](err); ok {
@@ -159,6 +165,9 @@ func (p *setPlan) choose(view *store.View, l layout, source swarm.VolumeID, list
 	} else if len(list) == 0 {
 		return nil, skipError{errors.New("it has no data yet")}
 	}
+	if !p.request.Point.Time.IsZero() {
+		return p.chooseAtPoint(view, l, source, list)
+	}
 	if id := p.request.ID; id != "" {
 		if chosen = list.Where(func(c copies.Copy) bool { return c.Backup.Set == id }); len(chosen) == 0 {
 			chosen = list.OfKind(copies.Backup, copies.Aside).Named(id, "")
@@ -176,14 +185,7 @@ func (p *setPlan) choose(view *store.View, l layout, source swarm.VolumeID, list
 		return nil, skipError{errors.New("its data is intact, and fits the copies of the lost volumes better than a backup; " +
 			"to set back every volume, pass the ID of a backup of the stack")}
 	}
-	slots := []swarm.SlotSet{""}
-	if len(l.wanted.List()) > 1 {
-		slots = nil
-		for _, slot := range l.wanted.List() {
-			slots = append(slots, swarm.NewSlotSet(slot))
-		}
-	}
-	for _, slot := range slots {
+	for _, slot := range l.eachSlot() {
 		anyCopy := (source == l.id || !list.Intact()) && !p.request.Mask
 		c, err := chooser{view, control.RestoreRequest{Volume: l.id, From: source, AnyCopy: anyCopy}, list}.copyFor(slot)
 		switch {
@@ -197,6 +199,17 @@ func (p *setPlan) choose(view *store.View, l layout, source swarm.VolumeID, list
 		}
 	}
 	return chosen, nil
+}
+
+// eachSlot returns each wanted slot by itself, or only the empty set unless there are several.
+func (l layout) eachSlot() (slots []swarm.SlotSet) {
+	if len(l.wanted.List()) <= 1 {
+		return []swarm.SlotSet{""}
+	}
+	for _, slot := range l.wanted.List() {
+		slots = append(slots, swarm.NewSlotSet(slot))
+	}
+	return slots
 }
 
 // recoversFromNewerCopies reports whether the stack has lost volumes, and none of them has to return to a backup.
@@ -238,6 +251,9 @@ func (t *term) planCopy(ctx context.Context, view *store.View, p *setPlan, volum
 	request := control.RestoreRequest{
 		Volume: volume, From: c.Volume, Copy: c.ID, CopyNode: c.Node, Slots: slots, Mask: p.masks,
 		SkipVerify: p.request.SkipVerify, SkipPreStart: p.request.SkipPreStart, AllowPreview: p.request.AllowPreview,
+	}
+	if c.Kind == copies.Window {
+		request.Point, c.Taken = p.request.Point, recoveryTime(c.Window, p.request.Point)
 	}
 	job, err := t.planFrom(ctx, view, request, p.lists[c.Volume])
 	sameCopy := func(other restoreJob) bool {
@@ -286,7 +302,7 @@ func (p *setPlan) addNotes(view *store.View) {
 	}
 	first := p.chosen[0]
 	apart := slices.ContainsFunc(p.chosen, func(c copies.Copy) bool { return c.Volume != first.Volume && !c.Backup.SameSet(first.Backup) })
-	if apart && p.request.ID == "" {
+	if apart && p.takesNewest() {
 		note := "these copies were not taken together, so the volumes may not fit each other"
 		sets := p.lists[first.Volume].Usable().Where(func(c copies.Copy) bool { return c.Backup.Set != "" })
 		if c, found := sets.Newest(); found {
@@ -298,6 +314,9 @@ func (p *setPlan) addNotes(view *store.View) {
 		name := view.VolumeName(c.Volume).Shown()
 		if c.Defect == copies.FailedDrill {
 			p.Notes = append(p.Notes, fmt.Sprintf("backup %s of %s failed its restore drill: %s", c.ID, name, c.Backup.Drill.Problem))
+		}
+		if !p.request.Point.Time.IsZero() { // the user wants no newer data
+			continue
 		}
 		for _, newer := range p.lists[c.Volume].NewerThan(c).OfKind(copies.Backup, copies.Standby) {
 			if c.Kind == copies.Backup && (newer.Kind == copies.Backup || !newer.Complete) {

@@ -199,7 +199,7 @@ func (t *term) watchSpace(ctx context.Context, r swarm.Restore, least int64) err
 // prepare does everything that can fail while the service still runs.
 func (t *term) prepare(ctx context.Context, job *restoreJob) error {
 	// Lost files come back even without their service's image: no task needs it, and nothing stops.
-	if !job.backup.Files || !job.Staging.SkipVerify || !job.Staging.OnlyIfLost {
+	if !job.backup.Files || !job.Staging.SkipVerify || !job.Staging.OnlyIfLost || job.Staging.Window != "" {
 		if err := t.tasks().PullImage(ctx, job.To, job.service); err != nil {
 			return environmentError{fmt.Errorf("pull the image of %s: %w", job.Service, err)}
 		}
@@ -210,6 +210,8 @@ func (t *term) prepare(ctx context.Context, job *restoreJob) error {
 		err = t.copySeed(ctx, job)
 	case job.upload != nil:
 		err = t.receiveUpload(ctx, job)
+	case job.Staging.Window != "":
+		err = t.recoverWindow(ctx, job)
 	case job.Staging.Copy != "":
 		err = t.unpackCopy(ctx, job)
 	case job.backup.Files:
