@@ -1,11 +1,13 @@
 package lab
 
 import (
+	"cmp"
 	"context"
 	"embed"
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
@@ -28,6 +30,9 @@ type image struct {
 	files    map[string]string // path in the image to file name in software
 	user     string            // user to create, if any
 	config   v1.Config
+
+	tag   string                                       // "debian" unless set
+	layer func(context.Context) (file string, _ error) // optional; goes on top of the packages
 }
 
 const searchPath = "PATH=/usr/local/bin:/usr/sbin:/usr/bin"
@@ -182,15 +187,16 @@ func DownloadSoftware(ctx context.Context, name string) error {
 
 // pushSoftware pushes the named images, or those of the guestbook if names is empty. The image postgres18
 // has the directory layout of PostgreSQL 18, and the same programs as postgres. It, mariadb and gunicorn are pushed
-// only by name.
+// only by name, and postgres:15 and postgres:18 only by name and tag.
 func pushSoftware(ctx context.Context, registry string, transport http.RoundTripper, names ...string) error {
 	images := applicationImages()
 	if len(names) > 0 {
 		images = append(images, postgresImage("postgres18", "/var/lib/postgresql", "/var/lib/postgresql/18/docker"))
 		images = append(images, mariadbImage(), gunicornImage())
+		images = append(images, versionedPostgresImages()...)
 	}
 	for _, program := range images {
-		if len(names) > 0 && !slices.Contains(names, program.name) {
+		if len(names) > 0 && !slices.Contains(names, strings.TrimSuffix(program.name+":"+program.tag, ":")) {
 			continue
 		}
 		if err := program.push(ctx, registry, transport); err != nil {
@@ -208,6 +214,12 @@ func (i image) push(ctx context.Context, registry string, transport http.RoundTr
 	archives := []string{file}
 	if len(i.conda) > 0 {
 		if file, err = condaLayer(ctx, i.conda[0], i.conda[1:]...); err != nil {
+			return err
+		}
+		archives = append(archives, file)
+	}
+	if i.layer != nil {
+		if file, err = i.layer(ctx); err != nil {
 			return err
 		}
 		archives = append(archives, file)
@@ -240,5 +252,5 @@ func (i image) push(ctx context.Context, registry string, transport http.RoundTr
 	if err != nil {
 		return fmt.Errorf("build image %s: %w", i.name, err)
 	}
-	return send(registry, transport, i.name+":debian", i.config, append(programs, extra)...)
+	return send(registry, transport, i.name+":"+cmp.Or(i.tag, "debian"), i.config, append(programs, extra)...)
 }
