@@ -227,7 +227,7 @@ func (t *term) plan(ctx context.Context, view *store.View, record swarm.StateBac
 		facts := recovery.Facts{
 			ID: id, Name: view.VolumeName(id), Backups: view.BackupsOf(id), Restores: restores[id], Mounted: mounted[id], PerNode: perNode[id],
 			Done: !slices.Contains(record.Recovering, id), Image: images[id], Wanted: wanted[id], BySlot: mounted[id] && !shared[id],
-			Refusals: make(map[swarm.SlotSet]recovery.Refusal),
+			Windows: view.WindowsOf(id), Refusals: make(map[swarm.SlotSet]recovery.Refusal),
 		}
 		facts.Records, facts.Former = placement.VolumesNamed(view, id)
 		for refused, f := range t.refusals {

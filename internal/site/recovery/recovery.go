@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/continuous"
 	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -88,6 +89,7 @@ type Facts struct {
 	Records  []swarm.KeptVolume        // the current ones
 	Former   []swarm.KeptVolume        // the released ones, and those left by a move
 	Backups  []swarm.Backup            // oldest first
+	Windows  []continuous.Window       // oldest first
 	Restores []swarm.Restore           // oldest first
 	Mounted  bool                      // by a service
 	PerNode  bool                      // by a global service
@@ -165,9 +167,9 @@ func (in Input) decide(v Facts) (progress LostVolume, start swarm.Backup) {
 	}
 	switch {
 	case last.ID != "" && !last.Phase.Ended():
-		return v.using(last.Backup, LostVolume{State: Restoring, Detail: last.Phase.Describe()}), start
+		return v.using(cmp.Or(last.Staging.Window, last.Backup), LostVolume{State: Restoring, Detail: last.Phase.Describe()}), start
 	case last.Phase == swarm.RestoreDone:
-		return v.using(last.Backup, LostVolume{State: Restored, Detail: last.Staging.Warning}), start
+		return v.using(cmp.Or(last.Staging.Window, last.Backup), LostVolume{State: Restored, Detail: last.Staging.Warning}), start
 	case v.PerNode && in.newestBackup(v).ID == "" && len(in.Recovery.Unlisted) == 0:
 		return LostVolume{State: Resolved, Detail: "starts empty on each new node: its service is global, and it has no off-site backup"}, start
 	case !v.Mounted && len(v.Records) > 0 && !v.Records[0].Created.After(in.Recovery.State): // a newer one waits for its stack
@@ -193,7 +195,7 @@ func (in Input) decide(v Facts) (progress LostVolume, start swarm.Backup) {
 // obstacle reports whether a volume cannot or must not be restored automatically.
 func (in Input) obstacle(v Facts, backup swarm.Backup) (LostVolume, bool) {
 	name := v.shown()
-	unlisted := slices.IndexFunc(v.Backups, func(b swarm.Backup) bool { return slices.Contains(in.Recovery.Unlisted, b.Offsite.Target) })
+	unlisted := slices.IndexFunc(in.Recovery.Unlisted, v.uses)
 	onNodes := in.copiesOf(v).Where(func(c copies.Copy) bool { return in.ready(c.Node) })
 	found, hasFound := onNodes.OfKind(copies.Found).Where(func(c copies.Copy) bool {
 		ofRival := c.Stamp.Supersedes(v.Records[0].Stamp) && !in.Cluster.Continues(c.Stamp)
@@ -220,7 +222,7 @@ func (in Input) obstacle(v Facts, backup swarm.Backup) (LostVolume, bool) {
 		}, true
 	case unlisted >= 0:
 		return LostVolume{
-			State: Waiting, Detail: "target " + v.Backups[unlisted].Offsite.Target + " may have a newer backup and has not been listed yet",
+			State: Waiting, Detail: "target " + in.Recovery.Unlisted[unlisted] + " may have a newer backup and has not been listed yet",
 			Remedy: "to use the newest known backup: gitswarm volume restore " + name,
 		}, true
 	case backup.ID == "":
@@ -274,15 +276,19 @@ func (in Input) attempt(v Facts, failed []swarm.Restore) (progress LostVolume, d
 func (in Input) copiesOf(v Facts) copies.List {
 	return copies.Of(v.ID, copies.State{
 		Now: in.Now, Cluster: in.Cluster, Nodes: in.Nodes, Records: slices.Concat(v.Records, v.Former), Backups: v.Backups, Targets: in.Targets,
+		Windows: v.Windows,
 	}).OfSlots(v.slots)
 }
 
 // newestBackup returns the newest backup that can be read, or the zero value. A failed drill does not rule it out,
-// because an older one would silently cost more data.
+// because an older one would silently cost more data. A recovery window stands in for a backup of its newest point.
 func (in Input) newestBackup(v Facts) swarm.Backup {
-	newest, _ := in.copiesOf(v).OfKind(copies.Backup).Where(func(c copies.Copy) bool {
-		return c.Readable() && c.Defect != copies.Forked && (c.Target != "" || in.ready(c.Node))
+	newest, _ := in.copiesOf(v).OfKind(copies.Backup, copies.Window).Where(func(c copies.Copy) bool {
+		return c.Readable() && c.Defect != copies.Forked && c.Defect != copies.Damaged && (c.Target != "" || in.ready(c.Node))
 	}).Newest()
+	if newest.Kind == copies.Window {
+		return swarm.Backup{Volume: v.ID, ID: newest.ID, Began: newest.Taken}
+	}
 	return newest.Backup
 }
 
@@ -296,7 +302,21 @@ func (v Facts) using(backup string, progress LostVolume) LostVolume {
 			}
 		}
 	}
+	if at := slices.IndexFunc(v.Windows, func(w continuous.Window) bool { return w.ID == backup }); at >= 0 {
+		progress.Taken = v.Windows[at].Uploaded.Time
+	}
+	for _, w := range v.Windows {
+		if w.Damage != "" && w.Uploaded.Time.After(progress.Taken) {
+			progress.Detail = strings.TrimPrefix(progress.Detail+"; skipped the newer continuous backup "+w.ID+", which is damaged", "; ")
+		}
+	}
 	return progress
+}
+
+// uses reports whether any of the volume's backups or windows belongs on a target.
+func (v Facts) uses(target string) bool {
+	return slices.ContainsFunc(v.Backups, func(b swarm.Backup) bool { return b.Offsite.Target == target }) ||
+		slices.ContainsFunc(v.Windows, func(w continuous.Window) bool { return w.Target == target })
 }
 
 // intact reports whether a volume's node is connected and has reported no fault.

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/continuous"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -32,6 +33,12 @@ func lostSite() Input {
 	}
 }
 
+func windowUntil(until time.Time, damage string) []continuous.Window {
+	return []continuous.Window{{
+		Volume: "shop/data", ID: "window-1", Target: "s3", Bases: []continuous.Base{{}}, Uploaded: continuous.Mark{Time: until}, Damage: damage,
+	}}
+}
+
 func attempts(n int, phase swarm.RestorePhase, failure swarm.RestoreFailure) (all []swarm.Restore) {
 	for i := range n {
 		all = append(all, swarm.Restore{ID: fmt.Sprint(i), Backup: "2", Phase: phase, Since: began, Staging: swarm.Staging{Began: began, Failure: failure}})
@@ -49,6 +56,12 @@ func TestDecide(t *testing.T) {
 	}{
 		{"the newest readable backup is restored", func(*Input, *Facts) {}, Pending, "2", ""},
 		{"a newer backup on a surviving node wins", func(in *Input, _ *Facts) { in.Nodes[2].State = swarm.NodeReady }, Pending, "3", ""},
+		{"a newer recovery window wins", func(_ *Input, v *Facts) { v.Windows = windowUntil(began, "") }, Pending, "window-1", ""},
+		{"an older one does not", func(_ *Input, v *Facts) { v.Windows = windowUntil(began.Add(-2*time.Hour), "") }, Pending, "2", ""},
+		{"nor does a damaged one", func(_ *Input, v *Facts) { v.Windows = windowUntil(began, "a chunk is missing") }, Pending, "2", ""},
+		{"a window's newest point must be listed first", func(in *Input, v *Facts) {
+			in.Recovery.Unlisted, v.Backups, v.Windows = []string{"s3"}, nil, windowUntil(began, "")
+		}, Waiting, "", "volume restore"},
 		{"nodes get time to reconnect", func(in *Input, _ *Facts) { in.Now = began }, Pending, "", ""},
 		{"a returned node keeps its data", func(in *Input, _ *Facts) { in.Nodes[1] = returned }, Resolved, "", ""},
 		{"a node that returned without the files does not count", func(in *Input, v *Facts) {
