@@ -290,6 +290,8 @@ var validValues = map[string][]string{
 	"services.*.x-gitswarm.backup.timeout":                 {`2h`},
 	"services.*.x-gitswarm.backup.target":                  {`offsite`, `none`},
 	"services.*.x-gitswarm.backup.incremental":             booleans,
+	"services.*.x-gitswarm.backup.continuous":              {`true`, `14d`},
+	"services.*.x-gitswarm.backup.before_migrations":       booleans,
 	"services.*.x-gitswarm.backup.verify.every":            {`daily`, `12h`},
 	"services.*.x-gitswarm.backup.verify.query":            {`select 1`},
 	"services.*.x-gitswarm.backup.verify.command":          {`check all`},

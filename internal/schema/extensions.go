@@ -20,6 +20,7 @@ var choices = map[string]string{
 
 	"rollback_on_errors": "true false", "reversible": "true false", "overlap": "true false",
 	"update.commit": "true false", "update.backup": "true false", "backup.incremental": "true false",
+	"backup.before_migrations": "true false",
 }
 
 // extensions describes x-gitswarm wherever a Compose file can have it, and allows everything else.

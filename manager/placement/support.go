@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/continuous"
 	"github.com/gitswarm/gitswarm/internal/seeding"
 	"github.com/gitswarm/gitswarm/internal/util/prose"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -155,6 +156,9 @@ func (c *supportCheck) backups() {
 
 // backupLevel returns the first data level that supports every option of a backup policy.
 func backupLevel(p swarm.BackupPolicy) int {
+	if p.Continuous != 0 || p.BeforeMigrations {
+		return continuous.Level
+	}
 	if p.Mask != nil {
 		return seeding.Level
 	}

@@ -60,6 +60,7 @@ func Read(keys map[string]any, mounts []swarm.Mount, refuse func(key, format str
 	r.retention(policy)
 	r.offsite(policy)
 	policy.Verify, policy.Mask = r.verify(policy), r.mask(policy)
+	policy.Continuous, policy.BeforeMigrations = r.continuous(), r.flag("before_migrations")
 	return policy
 }
 
@@ -84,13 +85,7 @@ func (r parser) offsite(policy *swarm.BackupPolicy) {
 	} else if _, ok := r.keys["target"].(bool); ok {
 		r.refuse("target", "must be the name of a backup target; use none to keep the backups on nodes, or omit it to use the default target")
 	}
-	switch text := r.text("incremental"); {
-	case text == "", boolean.IsFalse(text):
-		return
-	case boolean.IsTrue(text):
-		policy.Incremental = true
-	default:
-		r.refuse("incremental", "invalid value %q; must be true or false", text)
+	if policy.Incremental = r.flag("incremental"); !policy.Incremental {
 		return
 	}
 	if policy.Dumps() {
@@ -159,6 +154,15 @@ func (r parser) mapping(key string) (parser, bool) {
 // enabled reports whether a key is set and not false. An override file can turn a feature off that way.
 func (r parser) enabled(key string) bool {
 	return r.keys[key] != nil && !boolean.IsFalse(fmt.Sprint(r.keys[key]))
+}
+
+// flag returns the value of a boolean key.
+func (r parser) flag(key string) bool {
+	text := r.text(key)
+	if text != "" && !boolean.IsTrue(text) && !boolean.IsFalse(text) {
+		r.refuse(key, "invalid value %q; must be true or false", text)
+	}
+	return boolean.IsTrue(text)
 }
 
 // duration returns the value of a duration key, or 0 if it is not set or invalid.

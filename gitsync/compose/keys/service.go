@@ -286,6 +286,8 @@ func lifecycleKeys() []Row {
 		honoured("services.*.x-gitswarm.backup.timeout", "time limit for one backup, such as 2h"),
 		honoured("services.*.x-gitswarm.backup.target", "name of the backup target that receives an off-site copy, or none; default: the cluster's default target"),
 		honoured("services.*.x-gitswarm.backup.incremental", "if true, the volume's files are backed up to a restic repository on the backup target"),
+		honoured("services.*.x-gitswarm.backup.continuous", "uploads PostgreSQL's log to the backup target, so that the volume can be restored to a point in time: true (7d), or how far back, such as 14d. Requires type: postgres and one replica; see [Continuous backups](../guides/continuous-backups.md)"),
+		honoured("services.*.x-gitswarm.backup.before_migrations", "if true, a rollout that runs a migration waits until the volume has a recovery point"),
 		honoured("services.*.x-gitswarm.backup.verify", "restores the newest backup into a scratch copy to test it: true (after the first backup and after image changes; the default for new stacks), false, daily, weekly, monthly or a mapping; see [Restore drills](../guides/volume-backups.md#restore-drills)"),
 		honoured("services.*.x-gitswarm.backup.verify.every", "daily, weekly, monthly or a duration such as 12h; default: weekly"),
 		honoured("services.*.x-gitswarm.backup.verify.query", "runs against the restored database, and fails the drill on an error, no rows, false or 0; requires type"),
