@@ -146,7 +146,7 @@ func hasData(view *store.View, id swarm.VolumeID) bool {
 }
 
 func hasBackups(view *store.View, id swarm.VolumeID) bool {
-	return len(copies.Of(id, view.DataState(id)).OfKind(copies.Backup)) > 0
+	return len(copies.Of(id, view.DataState(id)).OfKind(copies.Backup, copies.Window)) > 0
 }
 
 // stillOwned returns why a candidate cannot take a volume from another stack under the name as, or "".

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/manager/internal/backuptarget"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -197,9 +198,7 @@ func (c *candidate) formerVolumes(view *store.View) (ids []swarm.VolumeID) {
 			ids = append(ids, volume.ID)
 		}
 	}
-	for _, backup := range view.Backups() {
-		ids = append(ids, backup.Volume)
-	}
+	ids = append(ids, backuptarget.BackedUp(view)...)
 	for _, node := range view.Nodes() {
 		for _, disk := range cmp.Or(node.Description.Volumes, &swarm.VolumeReport{}).Copies {
 			ids = append(ids, disk.ID)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
+	"github.com/gitswarm/gitswarm/manager/internal/backuptarget"
 	"github.com/gitswarm/gitswarm/manager/internal/variables"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -114,7 +115,7 @@ func protectsData(view *store.View, stored store.Generated) bool {
 	volumes := slices.Concat(view.VolumesOwnedBy(stored.Stack), volumesOnDisk(view, stored.Stack))
 	return stored.HostData || view.Keyspace(stored.Stack).KeyCount() > 0 ||
 		slices.ContainsFunc(volumes, func(v swarm.KeptVolume) bool { return v.Dropped.IsZero() }) ||
-		slices.ContainsFunc(view.Backups(), func(b swarm.Backup) bool { return view.VolumeOwner(b.Volume) == stored.Stack })
+		slices.ContainsFunc(backuptarget.BackedUp(view), func(id swarm.VolumeID) bool { return view.VolumeOwner(id) == stored.Stack })
 }
 
 // countNeededValues returns the number of generated values that existing data may depend on.
