@@ -152,7 +152,7 @@ func Describe(id string) string {
 		return "the seed " + id
 	}
 	if IsWindow(id) {
-		return "the recovery window " + id
+		return "the continuous backup " + id
 	}
 	return "the data set aside as " + id
 }

@@ -3,6 +3,7 @@ package volumebackup
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/util/backoff"
@@ -15,6 +16,7 @@ type offsiteState struct {
 	mu           sync.Mutex
 	jobs         map[string]offsiteJob
 	repositories map[repositoryID]*repositoryState
+	continuous   atomic.Pointer[windowPolicies]
 }
 
 // offsiteJob is the schedule of one recurring piece of upkeep.

@@ -22,6 +22,7 @@ const (
 
 // reconcileOffsite starts the upkeep of backup targets that is due. It does not block.
 func (t *term) reconcileOffsite(ctx context.Context) {
+	t.reconcileWindows(ctx)
 	for _, target := range t.Store.View().BackupTargets() {
 		name := target.Name
 		t.upkeep(ctx, fmt.Sprintf("read the catalog of target %s (added %s)", name, target.Created.Format(time.RFC3339)), catalogInterval, func(ctx context.Context) error {
@@ -38,6 +39,7 @@ func (t *term) reconcileOffsite(ctx context.Context) {
 		t.upkeep(ctx, "upload to target "+name, 0, func(ctx context.Context) error { return t.uploadPending(ctx, name) })
 		t.upkeep(ctx, "copy to target "+name, 0, func(ctx context.Context) error { return t.copyMissing(ctx, name) })
 		t.upkeep(ctx, "clean up target "+name, catalogInterval, func(ctx context.Context) error { return t.cleanUpTarget(ctx, name) })
+		t.upkeep(ctx, windowCleanupKey(name), catalogInterval, func(ctx context.Context) error { return t.cleanUpWindows(ctx, name) })
 	}
 	for _, id := range t.offsite.prunable() {
 		t.upkeep(ctx, fmt.Sprintf("prune %s on target %s", id.volume, id.target), pruneInterval, func(ctx context.Context) error {
@@ -136,8 +138,8 @@ func (t *term) cleanUpTarget(ctx context.Context, name string) error {
 	}
 	defer client.Close()
 	// A backup is recorded before its upload begins, so an upload is dead unless its backup has yet to get here.
-	err = client.AbortUploads(ctx, offsite.VolumesDir, func(key string, _ time.Time) bool {
-		return !slices.ContainsFunc(t.Store.View().Backups(), func(b swarm.Backup) bool {
+	err = client.AbortUploads(ctx, offsite.VolumesDir, func(key string, began time.Time) bool {
+		return !uploadsBase(t.Store.View(), key, time.Since(began)) && !slices.ContainsFunc(t.Store.View().Backups(), func(b swarm.Backup) bool {
 			return (b.Ended.IsZero() || b.Good() && !copies.OnTarget(b, name)) && keyOn(name, b) == key
 		})
 	})

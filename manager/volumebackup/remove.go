@@ -112,6 +112,9 @@ func (m *Controller) removeBackup(ctx context.Context, volume swarm.VolumeID, id
 		return err
 	}
 	view := m.Store.View()
+	if w, ok := view.Window(volume, id); ok {
+		return m.removeWindow(ctx, w, by)
+	}
 	backup, err := findBackup(view, volume, id)
 	switch {
 	case err != nil:

@@ -50,13 +50,15 @@ func Manifest(ctx context.Context, target *offsite.Target, w continuous.Window, 
 	if err := json.Unmarshal(data.buf.Bytes(), &found); err != nil {
 		return found, fmt.Errorf("read %s: %w", key, err)
 	}
-	size := found.Server.SegmentSize
 	named := len(found.Bases) == 1 && ManifestKey(found, found.Bases[0].ID) == key
-	if !named || size < 1<<20 || size > 1<<30 {
+	if !named || !Supports(found.Server) {
 		return found, fmt.Errorf("read %s: it does not describe a base backup with that name", key)
 	}
 	return found, nil
 }
+
+// Supports reports whether a server has a segment size that PostgreSQL allows, and so keys for its log.
+func Supports(s continuous.Server) bool { return s.SegmentSize >= 1<<20 && s.SegmentSize <= 1<<30 }
 
 // manifestBuffer is a buffer of limited size.
 type manifestBuffer struct{ buf bytes.Buffer }

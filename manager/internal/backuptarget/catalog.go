@@ -35,7 +35,7 @@ func (t Targets) Import(ctx context.Context, name string, volumes ...swarm.Volum
 		return 0, err
 	}
 	defer client.Close()
-	c := &catalog{Targets: t, target: target, client: client}
+	c := &catalog{Targets: t, target: target, client: client, partial: len(volumes) > 0}
 	if c.marker, err = client.Marker(ctx); !errors.Is(err, fs.ErrNotExist) && offsite.IsStorageError(err) {
 		return 0, err
 	}
@@ -64,6 +64,7 @@ type catalog struct {
 	target     swarm.BackupTarget
 	client     *offsite.Target
 	marker     offsite.Marker
+	partial    bool // only some volumes are read, for a decision that is waiting
 	imported   int
 	unreadable error // an example
 }

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"reflect"
 	"slices"
+	"time"
 
 	"github.com/gitswarm/gitswarm/internal/continuous"
 	"github.com/gitswarm/gitswarm/internal/continuous/archive"
@@ -45,7 +46,7 @@ func (c *catalog) reconcileWindows(ctx context.Context, volume swarm.VolumeID, r
 	}
 	for _, record := range records {
 		windows = slices.DeleteFunc(windows, func(w continuous.Window) bool { return w.ID == record.ID })
-		if record.Target == c.target.Name {
+		if record.Target == c.target.Name && !(c.partial && c.settled(record)) {
 			windows = append(windows, record)
 		}
 	}
@@ -55,6 +56,13 @@ func (c *catalog) reconcileWindows(ctx context.Context, volume swarm.VolumeID, r
 		}
 	}
 	return nil
+}
+
+// settled reports whether this cluster has ended a window so long ago that a complete import has seen its last mark.
+func (c *catalog) settled(w continuous.Window) bool {
+	cluster, _ := c.Store.View().Cluster()
+	own := !c.target.ReadOnly && w.Epoch == cluster.Epoch
+	return own && w.Ending != continuous.Open && c.Store.Now().Sub(w.Ended) > 2*time.Hour
 }
 
 // reconcileWindow records a window's newest mark, adds the base backups that its record lacks, and removes those
