@@ -129,8 +129,10 @@ func (c *windowCluster) beginTerm() {
 
 func (c *windowCluster) serveOn(node swarm.NodeID, generation uint64) {
 	c.setNode(node, swarm.NodeReady)
-	if records := c.Store.View().CopiesOf("shop/data"); len(records) > 0 {
-		c.do(store.Command{DropVolumes: records})
+	for range 2 { // the first marks an earlier record, and the second removes it
+		if records := c.Store.View().CopiesOf("shop/data"); len(records) > 0 {
+			c.do(store.Command{DropVolumes: records})
+		}
 	}
 	c.do(store.Command{PutVolume: &swarm.KeptVolume{ID: "shop/data", Node: node, Stamp: swarm.VolumeStamp{UID: "a", Generation: generation}}})
 	c.startTask(node, func(task *swarm.Task) { task.Status.Healthy = c.Store.Now().Add(-time.Hour) })
@@ -380,6 +382,13 @@ func testWindowImport(c *windowCluster) {
 	if err != nil || found.ID != w.ID || found.Window.Ending == continuous.Open || found.Window.Server != w.Server {
 		c.Errorf("got %+v, %v; want window %s, which this cluster does not continue", found, err, w.ID)
 	}
+	// A state backup may have the record as it was before the server answered.
+	other.check(other.backupTargets().UpdateWindow(c.Context(), w, func(w *continuous.Window) {
+		w.Server, w.Bases, w.Uploaded = continuous.Server{}, nil, continuous.Mark{}
+	}))
+	c.check(other.RefreshTargets(c.Context(), "shop/data"))
+	c.want("position of the completed record", other.current(w).Uploaded.LSN, position)
+	c.want("its server", other.current(w).Server, w.Server)
 	other.wantError(other.RemoveBackup(c.Context(), "shop/data", w.ID, "ana"), "read-only")
 	c.check(c.RemoveBackup(c.Context(), "shop/data", w.ID, "ana"))
 	c.awaitUsable(w, 1)

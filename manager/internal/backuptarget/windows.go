@@ -80,6 +80,7 @@ func (c *catalog) reconcileWindow(ctx context.Context, w continuous.Window) erro
 	if w.Version == 0 {
 		return c.addWindow(ctx, described)
 	}
+	w.Server = cmp.Or(w.Server, described.Server) // a restored state may predate the server's first report
 	missing, err := c.missingBases(ctx, w, archives)
 	if err == nil {
 		w, err = archive.Refresh(ctx, c.client, w)
@@ -88,8 +89,9 @@ func (c *catalog) reconcileWindow(ctx context.Context, w continuous.Window) erro
 		return err
 	}
 	err = c.UpdateWindow(ctx, w, func(current *continuous.Window) {
-		current.Uploaded = current.Uploaded.Max(w.Uploaded)
-		current.Bases = slices.DeleteFunc(WithBases(current.Bases, described.Bases...), func(b continuous.Base) bool { return hasBase(missing, b.ID) })
+		current.Server, current.Uploaded = cmp.Or(current.Server, w.Server), current.Uploaded.Max(w.Uploaded)
+		current.Bases = WithBases(current.Bases, described.Bases...)
+		current.Bases = slices.DeleteFunc(current.Bases, func(b continuous.Base) bool { return hasBase(missing, b.ID) })
 	})
 	if errors.Is(err, store.ErrNotFound) {
 		return nil
