@@ -128,7 +128,8 @@ func (t *term) awaitTarget(ctx context.Context, s target) error {
 	problem := "the cluster has no writable default backup target; add one with `gitswarm backup target add NAME s3://BUCKET/PREFIX`, " +
 		"or name one in x-gitswarm.backup.target"
 	if name := s.policy.Target; name != "" {
-		problem = fmt.Sprintf("backup target %s does not exist or is read-only; see `gitswarm backup target ls`, or change x-gitswarm.backup.target", name)
+		problem = fmt.Sprintf("backup target %s does not exist or is read-only; see `gitswarm backup target ls`, "+
+			"or change x-gitswarm.backup.target", name)
 	}
 	err := t.switchOff(ctx, s.volume, continuous.Replaced, problem)
 	if _, open := openWindow(t.Store.View(), s.volume); !open {
@@ -158,7 +159,9 @@ func (t *term) switchOff(ctx context.Context, volume swarm.VolumeID, ending cont
 func (t *term) forgetSlots(ctx context.Context, volume swarm.VolumeID) error {
 	var errs []error
 	for _, w := range t.Store.View().WindowsOf(volume) {
-		errs = append(errs, t.backupTargets().UpdateWindow(ctx, w, func(w *continuous.Window) { w.Slot = w.Slot && w.Ending == continuous.Open }))
+		errs = append(errs, t.backupTargets().UpdateWindow(ctx, w, func(w *continuous.Window) {
+			w.Slot = w.Slot && w.Ending == continuous.Open
+		}))
 	}
 	return errors.Join(errs...)
 }

@@ -133,7 +133,8 @@ func (t *term) trimWindow(ctx context.Context, client *offsite.Target, w continu
 	}
 	bases, baseErr := deleteBelow(ctx, client, archive.Dir(w)+"base/", first.ID)
 	log, logErr := deleteBelow(ctx, client, archive.LogDir(w), w.Server.Segment(first.Start))
-	return errors.Join(baseErr, logErr, t.backupTargets().UpdateWindow(ctx, w, func(w *continuous.Window) { w.Size = max(w.Size-bases-log, 0) }))
+	err = t.backupTargets().UpdateWindow(ctx, w, func(w *continuous.Window) { w.Size = max(w.Size-bases-log, 0) })
+	return errors.Join(baseErr, logErr, err)
 }
 
 // deleteManifests takes a window's base backups out of the catalog: those before an ID, or all if it is empty.

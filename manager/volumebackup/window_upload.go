@@ -87,10 +87,11 @@ func (t *term) startUpload(ctx context.Context, w continuous.Window, s target, f
 }
 
 // callWindow sends a request about a window to the database's node, and passes each line of its output to read.
-func (t *term) callWindow(ctx context.Context, client *offsite.Target, task swarm.OffsiteTask, w continuous.Window, s target, from logSource,
-	read func(line []byte) error,
+func (t *term) callWindow(ctx context.Context, client *offsite.Target, task swarm.OffsiteTask, w continuous.Window,
+	s target, from logSource, read func(line []byte) error,
 ) (response swarm.OffsiteResponse, err error) {
-	request := swarm.OffsiteRequest{Task: task, Backup: swarm.Backup{Volume: w.Volume}, Exec: &swarm.ExecRequest{Task: from.task, Args: dbdump.Continuous(), Whole: true}}
+	request := swarm.OffsiteRequest{Task: task, Backup: swarm.Backup{Volume: w.Volume}}
+	request.Exec = &swarm.ExecRequest{Task: from.task, Args: dbdump.Continuous(), Whole: true}
 	if request.Exec.Env, err = t.databaseEnv(ctx, swarm.Postgres, s.spec.Task); err != nil {
 		return response, err
 	}
@@ -198,7 +199,8 @@ func (t *term) addBase(ctx context.Context, client *offsite.Target, w continuous
 		})
 	}
 	// The manifest would bring back a window that was removed meanwhile. The removal has also canceled ctx.
-	if current, exists := t.Store.View().Window(w.Volume, w.ID); !exists || current.Ending != continuous.Open && len(current.Bases) == 0 {
+	current, exists := t.Store.View().Window(w.Volume, w.ID)
+	if emptied := current.Ending != continuous.Open && len(current.Bases) == 0; !exists || emptied {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), connectTimeout)
 		defer cancel()
 		return client.Delete(ctx, archive.ManifestKey(w, base.ID))
