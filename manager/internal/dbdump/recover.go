@@ -1,6 +1,7 @@
 package dbdump
 
 import (
+	"cmp"
 	"context"
 	_ "embed"
 	"fmt"
@@ -44,7 +45,7 @@ func (r Recovery) Run(ctx context.Context, run Runner, request swarm.ExecRequest
 	if err := run(ctx, call("prepare_recovery", r.Server.Major), nil, &owner); err != nil {
 		return err
 	}
-	request.User = strings.TrimSpace(owner.String())
+	request.User = cmp.Or(strings.TrimSpace(owner.String()), request.User)
 	group, unpacking := errgroup.WithContext(ctx)
 	for _, write := range []func(context.Context, io.Writer) error{r.Base, r.Log} {
 		group.Go(func() error { return feed(unpacking, run, call("unpack"), write) })
