@@ -165,7 +165,7 @@ func (p *protected) checkWindowDrill() DataCheck {
 
 // windowWarnings reports what continuous backups leave out. That may be deliberate, so it is no failing check.
 func (s Snapshot) windowWarnings() (found []Problem) {
-	for _, w := range s.windows {
+	for _, w := range s.Windows {
 		isExamined := func(r swarm.StackRecord) bool { return r.Name == s.owner(w.Volume) }
 		if w.Warning != "" && w.Ending == continuous.Open && slices.ContainsFunc(s.examined(), isExamined) {
 			found = append(found, Problem{

@@ -43,7 +43,7 @@ func Read(state State, now time.Time, load func(swarm.Digest) (*swarm.Stack, err
 			return stack, err == nil && stack != nil
 		},
 	}
-	s.abandoned, s.HostDirectories, s.windows = abandonmentsIn(state), claimsIn(state), windowsIn(state)
+	s.abandoned, s.HostDirectories, s.Windows = abandonmentsIn(state), claimsIn(state), windowsIn(state)
 	if len(stacks) == 0 {
 		for _, record := range s.Stacks {
 			stacks = append(stacks, record.Name)

@@ -61,6 +61,7 @@ type Snapshot struct {
 	MemoryPeaks func(swarm.StackRecord, *swarm.Stack) map[string]int64
 
 	HostDirectories hostdir.Claims
+	Windows         []continuous.Window // recovery windows, by volume and age
 
 	Controllers []FailingController // by name; only the leader knows them
 	Receivers   []FailingReceiver   // likewise
@@ -73,7 +74,6 @@ type Snapshot struct {
 	cluster swarm.Cluster // tells this cluster's backups from those of its other copies
 
 	abandoned []copies.Abandonment
-	windows   []continuous.Window // by volume and age
 
 	acceptsErrors bool   // the cluster's rollback_on_errors is off
 	httpNodes     string // the label of the nodes that serve routes, if not all do

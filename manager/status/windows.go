@@ -39,7 +39,7 @@ func RecoveryWindowOf(w continuous.Window) *RecoveryWindow {
 
 // WindowBackups returns the recovery windows of a volume, or of all volumes, as entries of the list of backups.
 func (s Snapshot) WindowBackups(id swarm.VolumeID) (views []Backup) {
-	windows := s.windows
+	windows := s.Windows
 	if id != "" {
 		windows = s.windowsOf(id)
 	}
@@ -61,9 +61,9 @@ func (s Snapshot) WindowBackups(id swarm.VolumeID) (views []Backup) {
 
 // windowsOf returns the recovery windows of a volume, oldest first.
 func (s Snapshot) windowsOf(id swarm.VolumeID) []continuous.Window {
-	from := sort.Search(len(s.windows), func(i int) bool { return s.windows[i].Volume >= id })
-	to := sort.Search(len(s.windows), func(i int) bool { return s.windows[i].Volume > id })
-	return s.windows[from:to]
+	from := sort.Search(len(s.Windows), func(i int) bool { return s.Windows[i].Volume >= id })
+	to := sort.Search(len(s.Windows), func(i int) bool { return s.Windows[i].Volume > id })
+	return s.Windows[from:to]
 }
 
 // lastWindow returns the most recent window of the volume that matches.
