@@ -8,6 +8,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/internal/util/prose"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -33,6 +34,7 @@ func removalReasons(discovered gitsync.Discovered, dir string) (reasons []swarm.
 }
 
 // backupStops warns that file backups stop services, if the change adds or edits such a backup.
+// It also says when continuous backups begin or end.
 func (c *candidate) backupStops() (warnings []swarm.Finding) {
 	stack := c.stack.WithoutPreStart()
 	for _, service := range stack.Services {
@@ -53,6 +55,10 @@ func (c *candidate) backupStops() (warnings []swarm.Finding) {
 		f.File, f.Line = c.place(service.Name, "x-gitswarm")
 		f.Text = fmt.Sprintf("each backup stops %s while it archives the files of volume %s; to back up without downtime, set type: or command:",
 			stopped, policy.Volume)
+		warnings = append(warnings, f)
+	}
+	for _, f := range status.ContinuousChanges(c.before, stack) {
+		f.File, f.Line = c.place(f.Service, "x-gitswarm")
 		warnings = append(warnings, f)
 	}
 	c.loaded.HideFindings(warnings)
