@@ -3,6 +3,7 @@
 package browser
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -35,4 +36,34 @@ func TestLostVolumeShowsItsCopyAndTheWaysOut(t *testing.T) {
 	v.waitText("unreachable")
 	v.waitFor(`.lost a[href^="#/machines/"]`, "View node")
 	v.checkAccessibility("the volume's page")
+}
+
+func TestVolumeIsRestoredToBeforeAChangeInItsWindow(t *testing.T) {
+	const day = 24 * time.Hour
+	now, cluster := time.Now(), fakecluster.New(3)
+	cluster.BackUpContinuously("shop", [2]time.Time{now.Add(-7 * day), now.Add(-5 * day)}, [2]time.Time{now.Add(-4 * day), now})
+	cluster.AddMonth("shop") // c-24 to c-30 are from the last week, and c-26 is in the gap
+	v := visit(t, cluster)
+	v.do(chromedp.WaitVisible("#token"))
+	v.login("operator")
+	v.do(chromedp.Navigate(v.url + "/#/volumes/shop/data"))
+	v.waitText("followed by a gap; the replication slot was lost")
+	v.wait(stepTimeout, `document.querySelectorAll(".windows div span").length === 2 &&
+		[...document.querySelectorAll(".windows a")].map((a) => a.hash.slice(-2)).join() === "30,29,28,27,25,24"`)
+	v.checkAccessibility("a volume with recovery windows")
+	v.screenshot("page-windows")
+
+	v.activateByKeyboard("Restore to before this change: c-29")
+	v.waitText("gitswarm volume restore shop/data --before c-29")
+	v.waitText("if they include those of c-29")
+	v.checkAccessibility("the confirmation")
+	v.do(chromedp.Click(chromedp.CSS("dialog input")), chromedp.Click(chromedp.CSS("dialog .main")))
+	v.waitText("Restoring to before c-29.")
+	if len(cluster.Operations) != 1 || !strings.Contains(cluster.Operations[0], "from window-") {
+		t.Fatalf("operations = %q, want one restore of a window", cluster.Operations)
+	}
+	at, err := time.Parse(time.RFC3339Nano, strings.Fields(cluster.Operations[0])[5])
+	if err != nil || at.Before(now.Add(-36*time.Hour)) || at.After(time.Now().Add(-36*time.Hour)) {
+		t.Errorf("operation = %q, want the time of c-29, 36 hours ago", cluster.Operations[0])
+	}
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
+	"github.com/gitswarm/gitswarm/internal/continuous"
 	"github.com/gitswarm/gitswarm/internal/control/backend"
 	"github.com/gitswarm/gitswarm/internal/previewenv"
 	"github.com/gitswarm/gitswarm/internal/util/codec"
@@ -56,6 +57,8 @@ type state struct {
 
 	endpoints []swarm.Endpoint
 	volumes   []swarm.KeptVolume
+	windows   []continuous.Window
+	targets   []swarm.BackupTarget
 	builds    []swarm.Build
 	previews  []previewenv.Record // newest first
 	changes   []*changelog.Change // oldest first
@@ -88,7 +91,7 @@ func (c *Cluster) Server(log *slog.Logger) *api.Server {
 	return api.New(api.Config{
 		View: func() api.View { return c.view() }, Changes: func() api.Changes { return changes{c} }, Blobs: m,
 		Rollouts: m, Stacks: m, Streams: m, Nodes: m, Users: m, Sources: m, Planner: m, Previews: m, Hosts: hosts{}, Node: "node-0001", Forges: c.Forges, Log: log,
-		Backups: lists{resources: c.Resources}, Secrets: lists{resources: c.Resources}, KV: c.KV, Outages: m,
+		Backups: restorer{lists{resources: c.Resources}, m}, Secrets: lists{resources: c.Resources}, KV: c.KV, Outages: m,
 		Version: api.Version{Version: "v0.0.0-test", Go: "go1"},
 	})
 }

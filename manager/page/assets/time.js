@@ -20,6 +20,9 @@ export const ago = (at) => (!at || at.startsWith("0001") ? "" : `${formatDuratio
 export const formatTime = (at) => new Date(at).toLocaleTimeString([], { hour12: false });
 export const formatDateTime = (at) => new Date(at).toLocaleString([], { dateStyle: "medium", timeStyle: "short", hour12: false });
 
+// formatMoment is exact to the second and names the zone, for a time at which data is cut off.
+export const formatMoment = (at) => new Date(at).toLocaleString([], { dateStyle: "medium", timeStyle: "long", hourCycle: "h23" });
+
 // shortRevision abbreviates main@sha1:3f2c91ab… to main@3f2c91a.
 export function shortRevision(revision) {
   const [, branch, commit] = /^(.*)@sha1:([0-9a-f]+)$/.exec(revision ?? "") ?? [];

@@ -2,13 +2,13 @@
 // The operations on a volume. Those that lose data say which data before they run.
 import { html } from "./view.js";
 import { mutate } from "./ask.js";
-import { ago, formatDateTime } from "./time.js";
+import { ago, formatMoment } from "./time.js";
 import { Operation } from "./operation.js";
 
 const post = (path, body) => mutate("POST", `v1/volumes/${path}`, body);
 const textOf = (response) => response.text;
 const silent = () => ""; // the page shows the progress
-const writesSince = (at) => `Everything written after ${formatDateTime(at)} (${ago(at)}) will be lost.`;
+const writesSince = (at) => `Everything written after ${formatMoment(at)} (${ago(at)}) will be lost.`;
 
 // BackUp asks first, because a file backup stops the service.
 export const BackUp = ({ volume }) => html`<${Operation} name="Back up now" subject=${volume.id}
@@ -38,7 +38,10 @@ export function FailOver({ volume, lost }) {
   return html`<${Operation} name=${lost ? "Fail over" : "Switch over"} subject=${volume.id} danger=${lost} plan=${plan} run=${run} />`;
 }
 
-const copyNames = { volume: "The current data", backup: "Another backup", standby: "The standby copy", moved: "The copy that a move left", aside: "Data that was set aside" };
+const copyNames = {
+  volume: "The current data", backup: "Another backup", window: "The continuous backup", standby: "The standby copy",
+  moved: "The copy that a move left", aside: "Data that was set aside",
+};
 
 function describeNewer({ kind, node, taken, reachable }) {
   const copy = `${copyNames[kind] ?? "An unrecorded copy"} ${node ? `on ${node}` : "off-site"}`;
@@ -46,19 +49,23 @@ function describeNewer({ kind, node, taken, reachable }) {
   return `${copy} ${taken ? `is newer (${ago(taken)})` : "may be newer"}${reachable ? "" : ", but unreachable"}.`;
 }
 
-// Restore brings back the copy with an ID. The node is needed if several have such a copy.
-export function Restore({ volume, id, node, replicas }) {
-  const request = { volume: volume.id, copy: id, copy_node: node, replicas };
+// Restore brings back the copy with an ID, or the data from before a change. The node is needed if several have such a copy.
+export function Restore({ volume, id, node, replicas, before }) {
+  const request = { volume: volume.id, copy: id, copy_node: node, replicas, before };
   const plan = async () => {
-    const { backup, copy, node: to, newer, note } = await post("restores/plan", request);
-    const source = copy ? `${copyNames[copy.kind] ?? "An unrecorded copy"} on ${copy.hostname}` : `Backup ${id}`;
+    const { backup, copy, node: to, newer, note, point } = await post("restores/plan", request);
+    const source = copy ? `${copyNames[copy.kind] ?? "An unrecorded copy"} on ${copy.hostname}` : `Backup ${backup.id}`;
+    const others = newer.filter(({ kind }) => !before || kind === "volume").map(describeNewer);
     return {
       text: `${source} will replace the data of ${volume.id} on ${to}, and its services will restart.`,
-      losses: [writesSince(copy?.taken ?? backup.began)], warnings: [note, ...newer.map(describeNewer)].filter(Boolean),
-      command: `gitswarm volume restore ${volume.id} ${id}${replicas ? ` --replica ${replicas}` : ""}`,
+      losses: [writesSince(copy?.taken ?? backup.began)],
+      warnings: [note, copy?.window?.damage, copy?.window?.warning, ...point?.notes ?? [], ...others].filter(Boolean),
+      command: `gitswarm volume restore ${volume.id} ${before ? `--before ${before}` : id}${replicas ? ` --replica ${replicas}` : ""}`,
+      shown: { copy: copy?.id ?? backup.id, at: before ? undefined : point?.time }, // a window's newest moment moves on
     };
   };
-  return html`<${Operation} name="Restore" subject=${id} danger plan=${plan} run=${() => post("restores", request).then(silent)} />`;
+  const run = ({ shown }) => post("restores", { ...request, ...shown }).then(() => (before ? `Restoring to before ${before}.` : ""));
+  return html`<${Operation} name=${before ? "Restore to before this change" : "Restore"} subject=${before ?? id} danger plan=${plan} run=${run} />`;
 }
 
 export function Undo({ copy: { volume, node, hostname, id } }) {

@@ -3,10 +3,12 @@
 import { html, Command, ErrorMessage, StatusBadge } from "./view.js";
 import { live } from "./live.js";
 import { bytes } from "./bytes.js";
+import { formatMoment } from "./time.js";
 import { Problems, selectProblems } from "./problems.js";
 import { canOperate, OperatorsOnly } from "./operation.js";
 import { age, byName, detail, Facts, linkTo, Notice, ListPage, Table, useResource } from "./list-page.js";
 import { protectionColumns } from "./volumes.js";
+import { RecoveryWindows } from "./recovery-windows.js";
 import { BackUp, CancelBackup, CancelRestore, FailOver, Restore, SyncStandby, Undo, Verify } from "./volume-operations.js";
 
 const keyOf = (volume) => `${volume.id} ${volume.node}`;
@@ -89,7 +91,7 @@ function Recovery({ volume, problem }) {
 
 const seedDetail = "seed: a loaded backup, masked if the volume has a mask, that other environments start with";
 
-// Copies is the list of `gitswarm volume inspect`.
+// Copies is the list of `gitswarm volume inspect`, preceded by the recovery windows in it.
 function Copies({ volume }) {
   const [copies, problem] = useResource("v1/volumes/copies", { volume: volume.id });
   const state = ({ reachable, defect, verified }) => html`
@@ -99,7 +101,7 @@ function Copies({ volume }) {
     if (kind === "standby" && (isLost(volume) || isBusy(volume))) return null; // Recovery offers the failover
     return html`<${Restore} volume=${volume} id=${id} node=${kind === "backup" ? undefined : node} />`;
   };
-  return html`<section aria-labelledby="copies"><h2 id="copies">Copies</h2>
+  return html`<${RecoveryWindows} volume=${volume} copies=${copies} /><section aria-labelledby="copies"><h2 id="copies">Copies</h2>
     <${Table} rows=${copies} problem=${problem} keyOf=${({ id, node }) => `${id} ${node}`} empty="No copy of this volume is known." columns=${{
       Copy: ({ id, kind }) => html`${id}${detail(kind === "seed" ? seedDetail : kind !== id && kind)}`,
       State: state, "Stored on": (copy) => copy.where, Slots: (copy) => copy.replicas,
@@ -127,7 +129,7 @@ function Restores({ volume }) {
   const stateOf = ({ phase }) => ({ done: "complete", failed: "failed" })[phase] ?? "restoring";
   return (problem || restores?.length > 0) && html`<section aria-labelledby="restores"><h2 id="restores">Restores in the last day</h2>
     <${Table} rows=${restores} problem=${problem} columns=${{
-      From: (restore) => restore.backup || restore.copy || restore.undo,
+      From: (restore) => html`${restore.backup || restore.copy || restore.undo}${detail(restore.at && `as of ${formatMoment(restore.at)}`)}`,
       State: (restore) => html`<${StatusBadge} word=${stateOf(restore)} />${detail(restore.problem ?? restore.step ?? restore.warning)}`,
       Started: (restore) => age(restore.began), Node: (restore) => restore.node, "Started by": (restore) => restore.by,
       Actions: canOperate() && ((restore) => restore.step && html`<${CancelRestore} volume=${volume} />`),

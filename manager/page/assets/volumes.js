@@ -6,7 +6,7 @@ import { age, detail, linkTo, Table, useResource } from "./list-page.js";
 const describeCopy = (copy, wanted) => (copy ? html`${copy.complete ? "complete" : age(copy.taken)} <span class="muted">on ${copy.where}</span>` : wanted && "none");
 
 export const protectionColumns = {
-  "Newest backup": ({ protection }) => describeCopy(protection?.backup, protection?.wantsBackup),
+  "Newest backup": ({ protection }) => describeCopy(protection?.newest?.kind === "window" ? protection.newest : protection?.backup, protection?.wantsBackup),
   "Standby copy": ({ protection }) => describeCopy(protection?.standby, protection?.wantsStandby),
   "Last restored": ({ protection }) => (protection?.neverRestored ? html`own backups never restored${detail(protection.drillSkipped)}` : age(protection?.verified)),
 };
