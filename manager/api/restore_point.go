@@ -11,6 +11,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/internal/history"
+	"github.com/gitswarm/gitswarm/manager/internal/migration"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -89,12 +90,13 @@ func (s *Server) stackOfVolume(id swarm.VolumeID) swarm.StackName {
 // warnOfMigrations adds a note if a restore to before a change may run that change's migration again.
 func warnOfMigrations(point *control.PlannedPoint, snap status.Snapshot, target swarm.StackName) {
 	record, _ := snap.Record(target)
-	content, _ := snap.ContentOf(status.Target(record))
-	if point == nil || point.Change == "" || content == nil || history.RolledBack(record) {
+	digest := status.Target(record).Content
+	if point == nil || point.Change == "" || digest == "" || history.RolledBack(record) {
 		return
 	}
-	if slices.ContainsFunc(content.Services, func(s swarm.Service) bool { return s.PreStart != nil || s.Mode.Job() }) {
-		point.Notes = append(point.Notes, fmt.Sprintf("the migrations that %s has now run on the restored data; "+
+	content, known := snap.Content(digest) // unlike ContentOf, with the pre_start steps
+	if known && slices.ContainsFunc(content.Services, func(s swarm.Service) bool { return migration.Defines(content, s.Name) }) {
+		point.Notes = append(point.Notes, fmt.Sprintf("the current migrations of %s will run on the restored data; "+
 			"if they include those of %s, roll back or revert it first, or pass --skip-pre-start", target, point.Change))
 	}
 }
