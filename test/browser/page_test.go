@@ -261,7 +261,8 @@ func TestApprovePlanAndWatchRollout(t *testing.T) {
 // activateByKeyboard presses Tab until the named element has focus, then presses Enter.
 func (v *visitor) activateByKeyboard(name string) {
 	v.Helper()
-	v.waitText(name)
+	text, _, _ := strings.Cut(name, ": ") // only the accessible name of an operation has its subject
+	v.waitText(text)
 	for range 200 {
 		focused, err := chromedp.Run(v.ctx, chromedp.Evaluate[string]("(document.activeElement.ariaLabel ?? document.activeElement.innerText).trim()"))
 		if err != nil {

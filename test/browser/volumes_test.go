@@ -51,7 +51,6 @@ func TestVolumeIsRestoredToBeforeAChangeInItsWindow(t *testing.T) {
 	v.wait(stepTimeout, `document.querySelectorAll(".windows div span").length === 2 &&
 		[...document.querySelectorAll(".windows a")].map((a) => a.hash.slice(-2)).join() === "30,29,28,27,25,24"`)
 	v.checkAccessibility("a volume with recovery windows")
-	v.screenshot("page-windows")
 
 	v.activateByKeyboard("Restore to before this change: c-29")
 	v.waitText("gitswarm volume restore shop/data --before c-29")
