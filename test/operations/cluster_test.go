@@ -37,6 +37,8 @@ type cluster interface {
 	// maskings the masks that have run.
 	previewStarts() []container
 	maskings() []masking
+	// migrations returns the steps that needed a recovery point and have started since the last call.
+	migrations() []migrationStart
 	// registry returns the host of the registry, and push makes a tag in it refer to a version.
 	registry() string
 	push(image, tag, version string)
@@ -201,6 +203,7 @@ type eventLog struct {
 	started, stopped []event
 	inPreviews       []container
 	masks            []masking
+	migrated         []migrationStart
 }
 
 func (l *eventLog) recordStarts(running []container) {
@@ -218,6 +221,9 @@ func (l *eventLog) recordStarts(running []container) {
 			}
 			if inPreview {
 				l.inPreviews = append(l.inPreviews, c)
+			}
+			if c.env[protectedVariable] != "" && c.preview() == "" {
+				l.migrated = append(l.migrated, migrationStart{c, time.Now()})
 			}
 			l.started = append(l.started, event{c, slices.Concat(running[:i], running[i+1:])})
 		}
@@ -243,10 +249,11 @@ func (l *eventLog) recordMasking(m masking) {
 	l.masks = append(l.masks, m)
 }
 
-func (l *eventLog) starts() []event            { return l.take(&l.started) }
-func (l *eventLog) stops() []event             { return l.take(&l.stopped) }
-func (l *eventLog) previewStarts() []container { return l.take(&l.inPreviews) }
-func (l *eventLog) maskings() []masking        { return l.take(&l.masks) }
+func (l *eventLog) starts() []event              { return l.take(&l.started) }
+func (l *eventLog) stops() []event               { return l.take(&l.stopped) }
+func (l *eventLog) previewStarts() []container   { return l.take(&l.inPreviews) }
+func (l *eventLog) migrations() []migrationStart { return l.take(&l.migrated) }
+func (l *eventLog) maskings() []masking          { return l.take(&l.masks) }
 
 func (l *eventLog) take[T any](list *[]T) []T {
 	l.mu.Lock()

@@ -115,6 +115,7 @@ func (w *world) compose(name string, st stack, generates bool) string {
 		s := st.services[serviceName]
 		keys := serviceKeys(name, serviceName, s, top)
 		keys["volumes"] = mounts(st, s, top["volumes"])
+		migrationKeys(name, st, s, keys)
 		if generates {
 			top["x-gitswarm"]["generate"] = object{generatedName: object{}}
 			keys["environment"].(object)[generatedName] = "${" + generatedName + "}"

@@ -144,6 +144,7 @@ func (w *world) checkData(c *command) {
 		}
 	}
 	w.checkSources()
+	w.checkRecoveryPoints()
 	w.checkCopies(c)
 	w.survey()
 	w.checkAdvice()

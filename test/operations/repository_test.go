@@ -26,6 +26,7 @@ import (
 //	tuned   the override file for previews gives it a variable
 //	mask    1, 2 or 3, which masks its backups, or "bad"
 //	migration a pre_start step: "ok", "strict" (fails on the rows of production) or "breaking" (for the old release)
+//	before_migrations the pre_start steps of its stack wait for a backup of its volume
 type service map[string]string
 
 func (s service) has(attribute string) bool { _, ok := s[attribute]; return ok }
