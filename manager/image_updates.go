@@ -69,8 +69,22 @@ func (p *planner) planRecoveryPoints(ctx context.Context, stack reconciler.View,
 	var steps []swarm.Step
 	for _, point := range points {
 		steps = append(steps, swarm.Step{Verb: swarm.Adjust, Stack: plan.Name, Why: point.Describe()})
+		for _, service := range stoppedFor(point, stack.Record.Name, stack.Healthy.WithoutPreStart()) {
+			why := "while the files of volume " + point.Volume.Shown() + " are archived; it then starts again"
+			steps = append(steps, swarm.Step{Verb: swarm.Stop, Stack: plan.Name, Service: service, Why: why})
+		}
 	}
 	plan.Plan.Steps = slices.Insert(plan.Plan.Steps, 0, steps...)
+}
+
+// stoppedFor returns the services of a running stack that stop for a recovery point, because it is a file backup.
+func stoppedFor(point versions.Point, name swarm.StackName, running *swarm.Stack) []string {
+	for _, s := range running.Services {
+		if s.Backup != nil && !s.Backup.Dumps() && !point.Free && swarm.NewVolumeID(name, s.Backup.Volume) == point.Volume {
+			return volumeUsers(running, s.Backup.Volume)
+		}
+	}
+	return nil
 }
 
 // planImageUpdates warns of update policies that cannot work.
