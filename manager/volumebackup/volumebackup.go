@@ -124,7 +124,7 @@ func (m *Controller) Lead(ctx context.Context, contents Contents, users Users) e
 	m.current = t
 	c := controller.Poll("backups", restorePollInterval, t.tick)
 	c.Calls = m.calls
-	return controller.Run(ctx, m.Log, c)
+	return controller.Run(ctx, m.Log, c, t.fillTrigger())
 }
 
 // tick advances the restores and, less often, the schedules. The first tick starts neither, so that nodes
