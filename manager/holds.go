@@ -99,6 +99,7 @@ func (a *accepter) checkHeld(ctx context.Context, held map[swarm.StackName]bool,
 		}
 		rules := source.Status.Rules
 		environment := holds.Environment{Rules: rules, Opens: opens.next(rules, a.now()), Stack: view.Stack}
+		environment.Waking = func(first swarm.StackRecord) bool { return a.isWaking(ctx, view, first) }
 		problem := holdOf(record, environment, cmp.Or(verdict, &joint.Verdict{}))
 		if problem == nil && len(record.Joint.Commits) > 0 {
 			together = append(together, record)

@@ -14,6 +14,8 @@ type Environment struct {
 	Rules *swarm.DeployRules
 	Opens time.Time // see NextWindow
 	Stack func(swarm.StackName) (swarm.StackRecord, bool)
+	// Waking, if set, reports whether a deployed stack is still starting again after it was idle.
+	Waking func(swarm.StackRecord) bool
 }
 
 // Check returns why a stack's newest commit must wait, or nil if it may be deployed. The text never
@@ -25,7 +27,11 @@ func (e Environment) Check(name swarm.StackName) *swarm.Problem {
 		if !found { // it is outside the path of every source
 			continue
 		}
-		if state, blocked := pending(record); state != "" && (problem.Text == "" || blocked && !problem.Hold.Blocked) {
+		state, blocked := pending(record)
+		if state == "" && e.Waking != nil && e.Waking(record) {
+			state = "is starting"
+		}
+		if state != "" && (problem.Text == "" || blocked && !problem.Hold.Blocked) {
 			problem.Hold = swarm.Hold{After: first, Blocked: blocked}
 			problem.Text = fmt.Sprintf("it deploys after %s, which %s", first, state)
 		}
