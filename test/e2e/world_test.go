@@ -138,13 +138,13 @@ func begin(t *testing.T, files map[string]string) *world {
 
 // addressPool is a range that another daemon on this machine does not take subnets
 // from: a user's begins at 10.0.0.0, and every world has its own.
-func addressPool(t *testing.T) string {
+func addressPool(t testing.TB) string {
 	t.Helper()
 	return fmt.Sprintf("10.%d.0.0/16", 150+reserve(t, "address pool", 100))
 }
 
 // reserve holds one of n numbers until the cleanups that the test registers later have run.
-func reserve(t *testing.T, resource string, n int) int {
+func reserve(t testing.TB, resource string, n int) int {
 	t.Helper()
 	number, release, err := lab.Reserve(resource, n)
 	must(t, err)
@@ -247,7 +247,7 @@ func (w *world) until(claim string, what func() bool) {
 	must(w.t, lab.Poll(w.t.Context(), 60*time.Second, claim, what))
 }
 
-func must(t *testing.T, err error) {
+func must(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
