@@ -21,16 +21,16 @@ func versionedPostgresImages() []image {
 	return []image{old, current}
 }
 
-// postgresScript packs the conda environment $2 into the layer $1. The server has the path of its time zones
+// postgresScript packs the conda environment $2 into the layer $1. The server has the path of its modules
 // compiled in, so a link leads there.
 const postgresScript = `set -euo pipefail
 root=$(mktemp -d "$1.XXXXXX")
 trap 'rm -rf "$root"' EXIT
 umask 022
-mkdir -p "$root/opt/postgres" "$root$2"
+mkdir -p "$root/opt/postgres" "$root${2%/*}"
 cp -a "$2"/{bin,lib,share} "$root/opt/postgres"
 rm -rf "$root"/opt/postgres/{lib/{*.a,bitcode,llvmjit*},share/{doc,locale,man,terminfo}}
-ln -s /opt/postgres/share "$root$2/share"
+ln -s /opt/postgres "$root$2"
 sed -i "s/^#*listen_addresses.*/listen_addresses = '*'/; s/^#jit = on/jit = off/; s|^#*unix_socket_directories.*|unix_socket_directories = '/run/postgresql, /tmp'|" \
 	"$root/opt/postgres/share/postgresql.conf.sample"
 chmod 755 "$root"
