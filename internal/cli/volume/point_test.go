@@ -102,9 +102,19 @@ func TestRestoreTakesTheMomentThatItHasShown(t *testing.T) {
 		}
 		operation := strings.Fields(cluster.Operations[0])
 		restored, err := time.Parse(time.RFC3339Nano, operation[5])
-		shown := "the recovery window " + operation[3] + ", as of " + formatMoment(restored, time.Now())
+		shown := operation[3] + ", as of " + formatMoment(restored, time.Now())
 		if err != nil || !strings.Contains(got, shown) || strings.HasSuffix(flags[1], ".25") && restored.Nanosecond() != 25e7 {
 			t.Errorf("%q: got %q for the operation %q", flags, got, operation)
+		}
+	}
+}
+
+func TestFromNamesAVolumeOrItsStack(t *testing.T) {
+	_, api := shopWithChanges()
+	for _, from := range []string{"shop/data", "shop"} {
+		got := run(t, api, "volume", "restore", "web/data", "--from", from, "--before", "c-5", "--dry-run")
+		if !strings.Contains(got, " of shop/data, as of ") || strings.Contains(got, "the writes to") {
+			t.Errorf("--from %s: got %q", from, got)
 		}
 	}
 }

@@ -146,6 +146,7 @@ func runRestore(ctx context.Context, a *cli.App, request restoreRequest, dryRun 
 	if err != nil {
 		return err
 	}
+	request.From = sourceVolume(ctx, a, request.Volume, request.From)
 	plan, err := planRestore(ctx, client, &request)
 	switch {
 	case isNotFound(err) && !dryRun && !request.hasPoint(): // a daemon without plans; any other cause recurs below

@@ -208,6 +208,20 @@ func sourceStack(ctx context.Context, a *cli.App, request stackRestoreRequest) s
 	return request.From
 }
 
+// sourceVolume completes a --from that names only a stack or an environment with the name of the volume that is
+// restored. An external volume of that name comes first.
+func sourceVolume(ctx context.Context, a *cli.App, volume, from string) string {
+	stack, name, owned := strings.Cut(volume, "/")
+	if !owned || from == "" || strings.Contains(from, "/") {
+		return from
+	}
+	source, _ := wholeStack(ctx, a, sourceStack(ctx, a, stackRestoreRequest{Stack: stack, From: from})) // errors recur in the request
+	if external, _ := copiesOf(ctx, a, from); source == "" || len(external) > 0 {
+		return from
+	}
+	return source + "/" + name
+}
+
 // backUpSource takes a temporary backup of the stack that is copied, and returns its ID. If that fails, older
 // backups will do, and the ID is empty.
 func backUpSource(ctx context.Context, a *cli.App, client *cli.Client, plan control.StackRestore) (string, error) {

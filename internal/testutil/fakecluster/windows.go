@@ -1,6 +1,7 @@
 package fakecluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -61,15 +62,15 @@ type restorer struct {
 func (r restorer) RefreshTargets(context.Context, swarm.VolumeID) error { return nil }
 
 func (r restorer) PlanRestore(_ context.Context, request control.RestoreRequest) (control.PlannedRestore, error) {
-	v, at := r.view(), request.Point.Time
-	list := copies.Of(request.Volume, copies.State{Now: v.Now(), Nodes: v.nodes, Records: v.volumes, Windows: v.windows, Targets: v.targets})
+	v, at, source := r.view(), request.Point.Time, cmp.Or(request.From, request.Volume)
+	list := copies.Of(source, copies.State{Now: v.Now(), Nodes: v.nodes, Records: v.volumes, Windows: v.windows, Targets: v.targets})
 	window, err := list.At(at, request.Point.BeforeChange)
 	if err != nil {
 		return control.PlannedRestore{}, fmt.Errorf("restore volume %s: %w", request.Volume, err)
 	}
 	window.Taken = at
 	restore := swarm.Restore{Volume: request.Volume, ID: "1", To: v.nodes[0].ID, Phase: swarm.RestoreDone}
-	restore.Staging = swarm.Staging{Source: request.Volume, Window: window.ID, At: at}
+	restore.Staging = swarm.Staging{Source: source, Window: window.ID, At: at}
 	return control.PlannedRestore{Restore: restore, Copy: window, Newer: list.NewerThan(window), Replaces: restore.To}, nil
 }
 
