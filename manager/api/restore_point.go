@@ -87,16 +87,23 @@ func (s *Server) stackOfVolume(id swarm.VolumeID) swarm.StackName {
 	return swarm.StackName(stack)
 }
 
-// warnOfMigrations adds a note if a restore to before a change may run that change's migration again.
-func warnOfMigrations(point *control.PlannedPoint, snap status.Snapshot, target swarm.StackName) {
+// undoesChange reports whether a restore takes a stack's own data to before a change. Migrations must not run
+// then, because they would repeat what the restore is meant to undo.
+func undoesChange(point *control.PlannedPoint, source, target swarm.StackName) bool {
+	return point != nil && point.Change != "" && source == target
+}
+
+// noteSkippedMigrations tells the user of such a restore if the running release may need its migrations.
+func noteSkippedMigrations(point *control.PlannedPoint, snap status.Snapshot, target swarm.StackName) {
 	record, _ := snap.Record(target)
 	digest := status.Target(record).Content
-	if point == nil || point.Change == "" || digest == "" || history.RolledBack(record) {
+	if digest == "" || history.RolledBack(record) {
 		return
 	}
 	content, known := snap.Content(digest) // unlike ContentOf, with the pre_start steps
 	if known && slices.ContainsFunc(content.Services, func(s swarm.Service) bool { return migration.Defines(content, s.Name) }) {
-		point.Notes = append(point.Notes, fmt.Sprintf("the current migrations of %s will run on the restored data; "+
-			"if they include those of %s, roll back or revert it first, or pass --skip-pre-start", target, point.Change))
+		point.Notes = append(point.Notes, fmt.Sprintf("the migrations of %[1]s do not run on the restored data, but its next "+
+			"rollout runs them; revert or fix %[2]s, and run `gitswarm rollback %[1]s` if the application needs them meanwhile",
+			target, point.Change))
 	}
 }

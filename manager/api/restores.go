@@ -90,8 +90,13 @@ func (s *Server) restoreRequestAt(ctx context.Context, in volumeRestoreBody) (co
 	if err != nil {
 		return request, nil, err
 	}
-	point, err := s.resolvePoint(ctx, in.PointSelector, s.stackOfVolume(cmp.Or(request.From, request.Volume)))
+	source, target := s.stackOfVolume(cmp.Or(request.From, request.Volume)), s.stackOfVolume(request.Volume)
+	point, err := s.resolvePoint(ctx, in.PointSelector, source)
 	request.Point = point.Point()
+	if undoesChange(point, source, target) {
+		request.SkipPreStart = true
+		noteSkippedMigrations(point, s.snapshot(ctx, target).Snapshot, target)
+	}
 	return request, point, err
 }
 
@@ -121,9 +126,6 @@ func (s *Server) planRestore(ctx context.Context, in *struct{ Body volumeRestore
 	view := RestorePlan{Volume: restore.Volume, Node: restore.Node, Newer: []NewerCopy{}, Point: point}
 	if point == nil && plan.Copy.Kind == copies.Window { // its newest moment moves on
 		view.Point = &control.PlannedPoint{Time: plan.Copy.Taken}
-	}
-	if !request.SkipPreStart {
-		warnOfMigrations(point, snap, s.stackOfVolume(request.Volume))
 	}
 	view.Replicas, view.Waits, view.Replaces = restore.Replicas, plan.Waits, snap.Hostname(plan.Replaces)
 	if view.Backup, view.Copy = s.plannedSource(snap, plan.Copy); plan.Failover {

@@ -61,9 +61,14 @@ func (s *Server) restoreStack(ctx context.Context, in *struct{ Body stackRestore
 	if in.Body.ID != "" && in.Body.PointSelector != (control.PointSelector{}) {
 		return nil, Invalid("the request names both a backup and a point in time", "set only one of them")
 	}
-	point, err := s.resolvePoint(ctx, in.Body.PointSelector, cmp.Or(swarm.StackName(in.Body.From), stack))
+	source := cmp.Or(swarm.StackName(in.Body.From), stack)
+	point, err := s.resolvePoint(ctx, in.Body.PointSelector, source)
 	if err != nil {
 		return nil, err
+	}
+	if undoesChange(point, source, stack) {
+		in.Body.SkipPreStart = true
+		noteSkippedMigrations(point, s.snapshot(ctx, stack).Snapshot, stack)
 	}
 	restore, err := s.stackData().RestoreStack(ctx, control.StackRestoreRequest{
 		Stack: stack, From: swarm.StackName(in.Body.From), ID: in.Body.ID, DryRun: in.Body.DryRun, Mask: in.Body.Mask,
@@ -72,8 +77,6 @@ func (s *Server) restoreStack(ctx context.Context, in *struct{ Body stackRestore
 	if err != nil {
 		return nil, err
 	}
-	if restore.Point = point; !in.Body.SkipPreStart {
-		warnOfMigrations(point, s.snapshot(ctx, stack).Snapshot, stack)
-	}
+	restore.Point = point
 	return answer(restore)
 }

@@ -74,8 +74,8 @@ func TestBeforeSelectsTheFirstTouchOfAChange(t *testing.T) {
 	_, api := shopWithChanges()
 	at := func(n int) string { return "began to deploy at " + formatMoment(minute(n), time.Now()) }
 	for before, want := range map[string][]string{
-		"c-1":      {at(2), "the writes to shop/data from " + formatMoment(minute(2), time.Now()), "gitswarm volume undo shop/data", "--skip-pre-start"},
-		"aaaaaaa1": {"change c-1 (drop orders) " + at(2) + "\nnote: the current migrations"},
+		"c-1":      {at(2), "the writes to shop/data from " + formatMoment(minute(2), time.Now()), "gitswarm volume undo shop/data", "gitswarm rollback shop"},
+		"aaaaaaa1": {"change c-1 (drop orders) " + at(2) + "\nnote: the migrations of shop do not run"},
 		"bbbbbbb":  {at(13), "3 times; c-4 is the first attempt"},
 		"c-5":      {at(16)},
 		"c-6":      {at(20)}, // an earlier release has recorded it
@@ -105,6 +105,9 @@ func TestRestoreTakesTheMomentThatItHasShown(t *testing.T) {
 		shown := operation[3] + ", as of " + formatMoment(restored, time.Now())
 		if err != nil || !strings.Contains(got, shown) || strings.HasSuffix(flags[1], ".25") && restored.Nanosecond() != 25e7 {
 			t.Errorf("%q: got %q for the operation %q", flags, got, operation)
+		}
+		if skips := strings.HasSuffix(cluster.Operations[0], "migrations: false"); skips != (flags[0] == "--before") {
+			t.Errorf("%q: got the operation %q; only --before must skip the migrations", flags, operation)
 		}
 	}
 }

@@ -77,7 +77,8 @@ func (r restorer) PlanRestore(_ context.Context, request control.RestoreRequest)
 func (r restorer) BeginRestore(ctx context.Context, request control.RestoreRequest, by string) (swarm.Restore, error) {
 	plan, err := r.PlanRestore(ctx, request)
 	if err == nil {
-		r.recordOp("restore %s from %s at %s by %s", request.Volume, request.Copy, request.Point.Time.UTC().Format(time.RFC3339Nano), by)
+		at := request.Point.Time.UTC().Format(time.RFC3339Nano)
+		r.recordOp("restore %s from %s at %s by %s with migrations: %t", request.Volume, request.Copy, at, by, !request.SkipPreStart)
 	}
 	return plan.Restore, err
 }
