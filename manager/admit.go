@@ -52,7 +52,8 @@ type proposal struct {
 	beside     []*candidate // of another proposal; the networks and volumes that they use must stay
 	consent    consent
 
-	rerenders bool // its candidate is the commit that runs, which keeps mounting volumes that it has given away
+	rerenders   bool // its candidate is the commit that runs, which keeps mounting volumes that it has given away
+	keepsJoints bool // it brings no revision, so its stacks wait for each other as before
 
 	// setAside is optional. It takes out the candidates that turn out to be unchanged.
 	setAside func(context.Context) error

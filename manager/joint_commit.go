@@ -78,7 +78,7 @@ func (r *renderer) joinStacks(ctx context.Context, view *store.View, p *proposal
 // jointOrigin identifies a commit, or an apply of several stacks. The source is empty for any other proposal.
 func jointOrigin(p *proposal, accept *store.AcceptStacks) (swarm.SourceID, swarm.Revision) {
 	switch {
-	case accept == nil:
+	case accept == nil, p.keepsJoints:
 	case accept.Source != "":
 		return accept.Source, accept.Status.Head
 	case len(accept.Stacks) > 1 && accept.Stacks[0].Applied != nil:

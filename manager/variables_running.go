@@ -57,7 +57,33 @@ func (a *accepter) updateRunning(ctx context.Context, view *store.View, source s
 			}
 		}
 	}
-	return results, nil
+	return results, a.endReturnedWaits(ctx, view, source, results)
+}
+
+// endReturnedWaits ends the wait for the variables of each stack that has returned from a failed move, once
+// updateRunning has handled it in the view before. Its newest commit has them already, and is not rendered again.
+func (a *accepter) endReturnedWaits(ctx context.Context, before *store.View, source swarm.Source, problems map[swarm.StackName]string) error {
+	for handled := range before.EachStack() {
+		if handled.Source != source.ID || !handled.VariablesPending {
+			continue
+		}
+		view := a.store.View()
+		record, _ := view.Stack(handled.Name)
+		variables := view.Variables(source.ID, record.Name, false)
+		rendered := record.Head.Variables == variables && before.Variables(source.ID, record.Name, false) == variables
+		if !record.VariablesPending || !rendered || record.Problem == nil || record.Applied != nil {
+			continue
+		}
+		update := revisions.Update(record, record.Head, record.Problem)
+		if why := problems[record.Name]; why != "" {
+			update.Warnings = append(slices.Clip(update.Warnings), swarm.Finding{Rule: changelog.VariablesRule, Class: swarm.Warned, Text: why})
+		}
+		accept := &store.AcceptStacks{Source: source.ID, Status: source.Status, Stacks: []store.AcceptStack{update}}
+		if err := a.write(ctx, &proposal{view: view, keepsJoints: true}, store.Command{AcceptStacks: accept}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // rejectVariables ends the wait for the variables of a stack that is no longer in git. For other stacks,
