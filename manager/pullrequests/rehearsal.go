@@ -12,6 +12,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/seeding"
 	"github.com/gitswarm/gitswarm/internal/util/shorten"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -68,7 +69,8 @@ func (r *rehearsal) rehearse(ctx context.Context) (err error) {
 	if err := r.findReleases(ctx); err != nil {
 		return err
 	}
-	if !r.expectsData(r.Store.View().Grants()) {
+	view := r.Store.View()
+	if !r.expectsData(view.Grants(), func(id swarm.VolumeID) bool { return len(view.BackupsOf(id)) > 0 }) {
 		result.Migration = previewenv.NoSeed
 		return nil
 	}
@@ -128,15 +130,16 @@ func (r *rehearsal) findReleases(ctx context.Context) error {
 
 // expectsData reports whether a new preview may get a seed, or fail for lack of one. The existing one may be older
 // than the grant, or than the setting.
-func (r *rehearsal) expectsData(grants []swarm.Grant) bool {
+func (r *rehearsal) expectsData(grants []swarm.Grant, hasBackups func(swarm.VolumeID) bool) bool {
 	predatesSetting := len(r.preview.Data.Volumes) == 0
 	for _, release := range r.releases {
 		for _, service := range release.content.Services {
 			id := swarm.NewServiceID(release.record.Name, service.Name)
-			if service.Backup == nil {
+			if service.Backup == nil && !slices.ContainsFunc(ownership.Mounted(release.record.Name, service.Task), hasBackups) {
 				continue
 			}
-			if predatesSetting || seeding.Permits(grants, id, seeding.Previews, service.Backup.Mask != nil) {
+			masked := service.Backup != nil && service.Backup.Mask != nil
+			if predatesSetting || seeding.Permits(grants, id, seeding.Previews, masked) {
 				return true
 			}
 		}

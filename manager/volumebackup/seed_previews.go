@@ -203,13 +203,8 @@ func (t *term) planFill(ctx context.Context, view *store.View, preview previewen
 		return next, err
 	}
 	backup, backedUp := seedBackup(view, source)
-	s, unmounted := t.restoreTarget(ctx, view, source, cmp.Or(backup, swarm.Backup{Volume: source, Files: true}))
+	s, unmounted := t.seedSource(ctx, view, source)
 	_, unusable := t.restoreTarget(ctx, view, id, swarm.Backup{Volume: source, Service: s.service, Files: true})
-	permitted := func(s target) bool {
-		owner, _ := view.Stack(s.service.Stack())
-		return owner.Source == preview.Request.DataFrom && owner.Preview == nil &&
-			seeding.Permits(view.Grants(), s.service, seeding.Previews, s.policy.Mask != nil)
-	}
 	configured := slices.ContainsFunc(all, func(s target) bool { return s.volume == source })
 	next.recipe, next.Masked = newRecipe(s, backup), s.policy.Mask != nil
 	retries := old.State == previewenv.Loading && old.Resets > 0 && old.From == "" // a reset has just asked for it
@@ -217,11 +212,13 @@ func (t *term) planFill(ctx context.Context, view *store.View, preview previewen
 	case unmounted != nil || unusable != nil:
 	case !backedUp && !configured:
 		next.Reason = next.From.Shown() + " has no backups"
-	case !permitted(s):
+	case !mayPreview(view, s, preview.Request.DataFrom):
 		next.Reason = seeding.Refusal(next.From, s.service, seeding.Previews, next.Masked)
-		if !slices.ContainsFunc(all, permitted) { // the setting would have no effect at all
+		granted, err := t.grantsAnyVolume(ctx, view, preview.Request.DataFrom)
+		if !granted { // the setting would have no effect at all
 			next.State = previewenv.LoadFailed
 		}
+		return next, err
 	case !backedUp:
 		next.State = previewenv.LoadFailed
 		next.Reason = fmt.Sprintf("%s has no usable backup. Run `gitswarm volume backup %[1]s`", next.From.Shown())

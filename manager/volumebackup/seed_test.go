@@ -230,6 +230,22 @@ func TestPreviewGetsOnlyWhatWasGranted(t *testing.T) {
 	})
 }
 
+func TestGrantOfAVolumeWithoutAPolicyLetsOthersStartEmpty(t *testing.T) {
+	inSeedable(t, dumps(), seeding.MaskedData, func(c seedable) {
+		head := c.deploy("blog", dumps(), func(s *swarm.Service) { s.Backup = nil })
+		c.do(store.Command{AcceptStacks: &store.AcceptStacks{Source: "git", Stacks: []store.AcceptStack{{Name: "blog", Head: head}}}})
+		grant := func(service string) {
+			grants := []swarm.Grant{{Stack: "blog", Service: service, Rule: seeding.UnmaskedData, Value: seeding.Previews}}
+			c.do(store.Command{PutGrants: &store.PutGrants{Grants: grants}})
+		}
+		grant("web") // which has no volume
+		c.open("pr-1", "git")
+		c.wantData("pr-1", previewenv.LoadFailed, "has no mask", "")
+		grant("db")
+		c.wantData("pr-1", previewenv.Empty, "has no mask", "")
+	})
+}
+
 func TestDataIsWithheldIfItsPermissionEndsWhileItIsPrepared(t *testing.T) {
 	for name, tt := range map[string]struct {
 		end   func(seedable)
