@@ -474,13 +474,28 @@ func (w *world) skipUnforeseeable(p plan, st api.Stack) exemption {
 	case said == "load" && len(w.variables[st.Name]) > 0:
 		return "the plan of a branch may not use stored variables"
 	case said == "approval" && slices.ContainsFunc(w.status.Stacks, func(other api.Stack) bool {
-		_, receiver := p.stack(other.Name)
-		refusedInPlan := problemKind(receiver) == "load" && problemKind(other) != "load" && len(w.variables[other.Name]) > 0
-		return refusedInPlan && w.givesServiceTo(st, other)
+		return w.lacksVariables(p, other) && w.givesServiceTo(st, other)
 	}):
 		return "the plan may not use the stored variables of a moved service's new stack"
+	case said != "approval" && is == "approval" && w.lacksVariables(p, w.stack(heldFor(w.before.stack(st.Name)))):
+		return "the plan may not use the stored variables of the stack that a held commit waits for"
 	}
 	return ""
+}
+
+// lacksVariables reports whether a plan refuses a stack with stored variables that the push has loaded.
+func (w *world) lacksVariables(p plan, st api.Stack) bool {
+	_, predicted := p.stack(st.Name)
+	return problemKind(predicted) == "load" && problemKind(st) != "load" && len(w.variables[st.Name]) > 0
+}
+
+// heldFor returns the blocked stack that a held commit waits for, or "". Only a commit that can repair that
+// stack asks again for the held one's approval.
+func heldFor(st api.Stack) string {
+	if problemKind(st) != "held" || st.Problem.Hold == nil || !st.Problem.Hold.Blocked {
+		return ""
+	}
+	return st.Problem.Hold.After
 }
 
 // checkPlannedApproval verifies that a stack waits for approval if and only if the plan said so, and
