@@ -199,9 +199,12 @@ func (w *world) newestBackups() map[string]copyList {
 func (w *world) offerOf(volume, receiver string, backups copyList) (o offer) {
 	owner := stackOf(volume)
 	trees, certain := w.treesRunBy(owner)
-	users := servicesIn(trees, owner, certain, func(s service) bool {
-		return s.ownsVolume() && (volume == owner+"/"+s["volume"] || s.has("location") && volume == owner+"/"+s["id"]+"-spare")
+	users := slices.DeleteFunc(servicesIn(trees, owner, certain, service.ownsVolume), func(u volumeUser) bool {
+		return !w.keepsDataIn(u, volume, certain)
 	})
+	if len(backups) > 0 && (len(users) == 0 || !certain) {
+		users = append(users, w.sharersOf(volume, trees, certain)...)
+	}
 	if len(backups) > 0 && (len(users) == 0 || !certain) {
 		borrowers, known := w.borrowersOf(volume)
 		users, certain = append(users, borrowers...), certain && known
@@ -223,6 +226,33 @@ func (w *world) offerOf(volume, receiver string, backups copyList) (o offer) {
 type volumeUser struct {
 	service
 	id string
+}
+
+// refersTo reports whether a name in a commit of a volume's stack means that volume. A rollback does not undo
+// a rename, so the commit that runs may have one of its former names.
+func (w *world) refersTo(name, volume string) bool {
+	name = stackOf(volume) + "/" + name
+	return name == volume || cmp.Or(w.storedAs[name], name) == w.data.onDisk(volume)
+}
+
+// keepsDataIn reports whether a service has its data in a volume. If a variable selects that, its containers tell.
+func (w *world) keepsDataIn(u volumeUser, volume string, certain bool) bool {
+	if running := w.of(u.id); u.has("location") && certain && len(running) > 0 {
+		return running[0].volume == w.data.onDisk(volume)
+	}
+	return w.refersTo(u.service["volume"], volume) || u.has("location") && w.refersTo(u.service["id"]+"-spare", volume)
+}
+
+// sharersOf returns the services of a volume's stack that mount it beside its database, or after that has left it.
+func (w *world) sharersOf(volume string, trees []repository, certain bool) (all []volumeUser) {
+	for _, tree := range trees {
+		for name, st := range tree.stacks {
+			shares := func(s service) bool { return s.has("shares") && w.refersTo(sharedVolume(st, s), volume) }
+			only := repository{stacks: map[string]stack{name: st}}
+			all = append(all, servicesIn([]repository{only}, stackOf(volume), certain, shares)...)
+		}
+	}
+	return all
 }
 
 // treesRunBy returns the commit that a stack runs, or all commits if that is not certain.

@@ -67,6 +67,7 @@ type world struct {
 	moving     string                       // the version that the tag "moving" refers to
 	grants     map[string]bool              // stacks that may run privileged containers
 	dataGrants map[string]bool              // "TARGET RULE RECEIVER"
+	storedAs   map[string]string            // the name on disk of the volume that last had each name
 	variables  map[string]map[string]string // that the user stored, by stack
 	passwords  map[string]string            // that must stay in the containers of a stack
 	proven     map[string]string            // the inputs with which a stack was last seen healthy
@@ -116,7 +117,7 @@ func newWorld(c cluster, dir, header string, p pace) *world {
 		specs: map[string][]string{}, reviews: map[string]*review{}, data: newData(), counts: map[string]int{},
 		zones: map[string]string{}, groups: map[string]string{}, checks: checkCounts{}, stoppedHealthy: map[string]bool{},
 		parents: map[string]string{}, outcomes: map[string]string{}, planned: map[string]stack{},
-		buckets: map[string]*bucket{}, targets: map[string]bool{}, dataGrants: map[string]bool{},
+		buckets: map[string]*bucket{}, targets: map[string]bool{}, dataGrants: map[string]bool{}, storedAs: map[string]string{},
 		withdrawn: map[string]bool{}, managers: managersOf(header), visitor: startVisitor(c, nil, nil),
 	}
 	w.nodes, w.local = parseHeader(header)
@@ -409,6 +410,7 @@ func (w *world) settle() {
 		}
 	}
 	for _, v := range w.volumeList() {
+		w.storedAs[v.ID] = cmp.Or(v.StoredAs, v.ID)
 		if v.StoredAs != "" || w.data.shown[v.ID] != "" {
 			w.data.shown[cmp.Or(v.StoredAs, v.ID)] = v.ID
 		}
