@@ -360,6 +360,7 @@ test-data: setup-data ## dumps and restores of five real database servers, and t
 	@scripts/databases
 	@$(TEST) -timeout 30m -tags data -p 1 ./manager/internal/dbdump ./nodeagent/internal/volumesync ./test/bench/data
 	@$(TEST) -timeout 30m -tags data ./test/e2e -run 'SeededPreview|StagingIsRefreshed|DeletedRowsAreRecovered|DrillJudges|OffsiteBackupsRestore|SiteIsRestored|PushedImageIsRestored'
+	@$(TEST) -timeout 30m -tags data ./test/e2e -run 'ContinuousBackups'
 	@$(TEST) -timeout 30m -tags data ./test/chaos -run 'Sabotage'
 
 .PHONY: test-builds

@@ -1,8 +1,9 @@
 // Command demorecovery demonstrates failover and site recovery on a real cluster on the local host,
 // with PostgreSQL under continuous writes and SeaweedFS as the S3 server. It cuts the power of the
 // database's node, and then follows the runbook for a lost site: a rehearsal, a restore without the
-// git server and the registry, and the old site's return. It cleans up afterwards, and exits 1 if
-// an outage or a loss exceeds its bound, or an image differs.
+// git server and the registry, and the old site's return. Last, it brings back a table that a
+// migration has dropped. It cleans up afterwards, and exits 1 if an outage or a loss exceeds its
+// bound, or an image differs.
 package main
 
 import (

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	mathrand "math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,9 +17,10 @@ import (
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
 	"github.com/gitswarm/gitswarm/internal/testutil/narrator"
 	"github.com/gitswarm/gitswarm/internal/testutil/seaweed"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 )
 
-// lateRow is written after the last backup, so only the old site has it.
+// lateRow is written just before the site goes down, so the bucket is unlikely to have it.
 const lateRow = "latecomer"
 
 func (s *story) oldSite() []*lab.Host { return s.Cluster.Hosts[:narrator.Managers] }
@@ -28,6 +30,9 @@ func (s *story) rehearse(ctx context.Context) error {
 	s.Say("act 3: a rehearsal on a spare host, while production keeps running")
 	expected, err := s.backUp(ctx)
 	if err != nil {
+		return err
+	}
+	if _, err := s.awaitWindow(ctx); err != nil {
 		return err
 	}
 	if err := s.awaitStateBackup(ctx); err != nil {
@@ -59,15 +64,17 @@ func (s *story) rehearse(ctx context.Context) error {
 	return nil
 }
 
-// loseSite cuts the power of all nodes after a backup, and restores the cluster on an empty host.
+// loseSite cuts the power of all nodes under writes, and restores the cluster on an empty host.
 func (s *story) loseSite(ctx context.Context) error {
-	s.Say("act 4: after the next backup, the site, the git server and the registry go down")
-	expected, err := s.backUp(ctx)
+	s.Say("act 4: while the client writes, the site, the git server and the registry go down")
+	images, err := runningImages(ctx, s.site[0])
 	if err != nil {
 		return err
 	}
-	s.load.stop()
-	images, err := runningImages(ctx, s.site[0])
+	if err := sleep.For(ctx, maxSiteLoss+mathrand.N(maxSiteLoss/2)); err != nil { // so that no dump is recent enough
+		return err
+	}
+	uploaded, err := s.awaitWindow(ctx)
 	if err != nil {
 		return err
 	}
@@ -77,6 +84,7 @@ func (s *story) loseSite(ctx context.Context) error {
 	for _, h := range s.site {
 		err = errors.Join(err, h.Crash())
 	}
+	s.load.stop()
 	_, gitErr := s.Cluster.BlockGit(true)
 	_, registryErr := s.Cluster.BlockRegistry(true)
 	if err := errors.Join(err, gitErr, registryErr); err != nil {
@@ -86,6 +94,7 @@ func (s *story) loseSite(ctx context.Context) error {
 
 	s.site = s.Cluster.Hosts[narrator.Machines-1:]
 	host, began := s.site[0], time.Now()
+	s.switched = began
 	if err := s.runbook.run(ctx, s.dir, host, "gitswarm cluster restore", "gitswarm status"); err != nil {
 		return err
 	}
@@ -94,7 +103,7 @@ func (s *story) loseSite(ctx context.Context) error {
 		return err
 	}
 	s.Mark("%s serves the application %.1f s after the command began", host.Name, time.Since(began).Seconds())
-	if err := errors.Join(s.checkRestored(ctx, expected, certificate), s.checkImages(ctx, images)); err != nil {
+	if err := errors.Join(s.checkLoss(ctx, uploaded), s.checkSecrets(ctx, certificate), s.checkImages(ctx, images)); err != nil {
 		return err
 	}
 	return s.runbook.run(ctx, s.dir, host, "gitswarm node rm", "gitswarm node join-token manager", "gitswarm cluster backup --offsite")
@@ -126,7 +135,7 @@ func (s *story) retireOldSite(ctx context.Context) error {
 		return err
 	}
 	if dump, err := os.ReadFile(s.file("shop.sql")); err != nil || !bytes.Contains(dump, []byte(lateRow)) {
-		return errors.Join(err, errors.New("the old site's dump lacks the row that was written after the last backup"))
+		return errors.Join(err, errors.New("the old site's dump lacks the row that was written last"))
 	}
 	if _, err := s.runbook.next(ctx, s.dir, "gitswarm leave", s.oldSite()...); err != nil {
 		return err
@@ -181,10 +190,54 @@ func expectRows(ctx context.Context, h *lab.Host, expected []row) error {
 	return err
 }
 
-func (s *story) checkRestored(ctx context.Context, expected []row, certificate []byte) error {
-	if err := expectRows(ctx, s.site[0], expected); err != nil {
+// awaitWindow waits until the database's current data has a recovery window. It returns the time up to which the
+// cluster knows that to be uploaded.
+func (s *story) awaitWindow(ctx context.Context) (until time.Time, err error) {
+	err = lab.Poll(ctx, stepTimeout, "the database has a recovery window", func() bool {
+		text, _ := s.site[0].Run(ctx, "backup", "ls", "guests/data", "-o", "json")
+		var backups []struct {
+			Window struct {
+				Ending string
+				Until  time.Time
+			}
+		}
+		if json.Unmarshal([]byte(text), &backups) != nil {
+			return false
+		}
+		for _, b := range backups {
+			if b.Window.Ending == "" && b.Window.Until.After(s.switched) {
+				until = b.Window.Until
+			}
+		}
+		return !until.IsZero()
+	})
+	return until, err
+}
+
+// checkLoss checks that the restored site lacks only the last writes.
+func (s *story) checkLoss(ctx context.Context, uploaded time.Time) error {
+	written := slices.DeleteFunc(s.load.acknowledged(), func(r row) bool { return slices.Contains(s.lost, r) })
+	lost, err := missing(ctx, s.site[0], written)
+	if err != nil {
 		return err
 	}
+	var loss time.Duration
+	if len(lost) > 0 {
+		loss = written[len(written)-1].acknowledged.Sub(lost[0].acknowledged)
+	}
+	s.Mark("%d of %d acknowledged rows were lost, from the last %.1f s (limit: %s)", len(lost), len(written), loss.Seconds(), maxSiteLoss)
+	switch {
+	case s.timed && loss > maxSiteLoss:
+		return errors.New("the site's loss exceeded its limit")
+	case len(lost) > 0 && lost[0].acknowledged.Before(uploaded):
+		return errors.New("a row from within the recovery window is missing")
+	case !slices.Equal(lost, written[len(written)-len(lost):]):
+		return errors.New("a row is missing although a later one is there")
+	}
+	return nil
+}
+
+func (s *story) checkSecrets(ctx context.Context, certificate []byte) error {
 	password, err := lab.Typed(ctx)(s.site[0], "exec", "guests/db", "--", "cat", "/run/secrets/password")
 	switch {
 	case err != nil:
@@ -194,7 +247,7 @@ func (s *story) checkRestored(ctx context.Context, expected []row, certificate [
 	case !bytes.Equal(certificate, s.certificate):
 		return errors.New("a different certificate is served")
 	}
-	s.Mark("all %d rows from before the backup are there, with the same secret and the same certificate", len(expected))
+	s.Mark("the application has the same secret and the same certificate")
 	return nil
 }
 

@@ -25,6 +25,7 @@ const (
 	domain          = "guests.example.org"
 	standbyInterval = 5 * time.Second
 	maxOutage       = 30 * time.Second
+	maxSiteLoss     = 10 * time.Second
 	stepTimeout     = 3 * time.Minute // for steps that have no bound of their own
 )
 
@@ -52,7 +53,7 @@ const composeFile = `services:
     healthcheck: {test: [CMD, pg_isready, -h, 127.0.0.1, -U, guests], interval: 5s, start_period: 1m, start_interval: 300ms}
     deploy: {update_config: {monitor: 0s}}
     x-gitswarm:
-      backup: {type: postgres}
+      backup: {type: postgres, continuous: true}
       standby: {interval: %[3]s}
       failover: {max_data_loss: 1m}
 volumes:
@@ -78,7 +79,8 @@ type story struct {
 	visitor     visitor
 	certificate []byte // served by the original cluster
 	load        *load
-	lost        []row // in the failover
+	lost        []row     // in the failover
+	switched    time.Time // when the database last lost its node
 }
 
 func (s *story) run(ctx context.Context) (err error) {
@@ -116,7 +118,7 @@ func (s *story) run(ctx context.Context) (err error) {
 	}
 	s.load = startLoad(ctx, s.visitor, slices.Clone(s.site))
 	defer s.load.stop()
-	for _, act := range []func(context.Context) error{s.loseNode, s.rehearse, s.loseSite, s.retireOldSite} {
+	for _, act := range []func(context.Context) error{s.loseNode, s.rehearse, s.loseSite, s.retireOldSite, s.undoMigration} {
 		if err := act(ctx); err != nil {
 			return s.explain(ctx, err)
 		}
@@ -218,6 +220,7 @@ func (s *story) loseNode(ctx context.Context) error {
 		return err
 	}
 	dead := time.Now()
+	s.switched = dead
 	s.site = slices.DeleteFunc(s.site, func(h *lab.Host) bool { return h == victim })
 	s.Mark("%s lost power after %d acknowledged rows", victim.Name, len(s.load.acknowledged()))
 	if err := lab.Poll(ctx, stepTimeout, "writes succeed again", func() bool { return len(s.load.sentAfter(dead)) >= 20 }); err != nil {
