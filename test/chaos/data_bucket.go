@@ -46,13 +46,13 @@ func openBucket(ctx context.Context, server *seaweed.Server, cluster *lab.Cluste
 	return b, nil
 }
 
-// backups returns the keys of the volume's backups by their IDs.
+// backups returns the keys of the volume's backups by their IDs, without those of recovery windows.
 func (b *bucket) backups(ctx context.Context) (map[string]string, error) {
 	dir := b.prefix + "/volumes/" + volume + "/"
 	keys, err := b.server.Keys(ctx, seaweed.Bucket, dir)
 	byID := map[string]string{}
 	for _, key := range keys {
-		if id, extension, _ := strings.Cut(strings.TrimPrefix(key, dir), "."); strings.HasSuffix(extension, ".zst.age") {
+		if id, extension, _ := strings.Cut(strings.TrimPrefix(key, dir), "."); strings.HasSuffix(extension, ".zst.age") && !strings.Contains(id, "/") {
 			byID[id] = key
 		}
 	}

@@ -35,6 +35,7 @@ type volumeView struct {
 	at       time.Time
 	status   statusPage
 	backups  []backupRecord
+	windows  []window
 	restores []restoreRecord
 }
 
@@ -42,6 +43,7 @@ type backupRecord struct {
 	ID, Problem, Digest string
 	Began, Ended        time.Time
 	Offsite             struct{ Uploaded time.Time }
+	Window              *window
 }
 
 func (b backupRecord) good() bool     { return !b.Ended.IsZero() && b.Problem == "" }
@@ -49,7 +51,7 @@ func (b backupRecord) uploaded() bool { return !b.Offsite.Uploaded.IsZero() }
 
 type restoreRecord struct {
 	ID, Backup, Phase string
-	Since             time.Time
+	Since, At         time.Time
 	Drill             bool
 }
 
@@ -111,7 +113,16 @@ func readVolume(ctx context.Context, n *node) (*volumeView, error) {
 	}
 	view := &views[i]
 	view.at, view.status = at, page
-	return view, errors.Join(n.get(ctx, "/v1/volumes/backups", &view.backups), n.get(ctx, "/v1/volumes/restores", &view.restores))
+	var listed []backupRecord
+	err := errors.Join(n.get(ctx, "/v1/volumes/backups", &listed), n.get(ctx, "/v1/volumes/restores", &view.restores))
+	for _, b := range listed {
+		if b.Window != nil {
+			view.windows = append(view.windows, *b.Window)
+		} else {
+			view.backups = append(view.backups, b)
+		}
+	}
+	return view, err
 }
 
 // claims collects the cluster's statements about its copies. Its records are overwritten or deleted
@@ -173,7 +184,7 @@ func (c *claims) losses() (all []loss) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, r := range c.restores {
-		from := c.backups[r.Backup].Began
+		from := cmp.Or(r.At, c.backups[r.Backup].Began)
 		if from.IsZero() { // it was deleted before a poll saw it; its ID is its start, to the second
 			from, _ = time.Parse("20060102-150405", r.Backup)
 		}

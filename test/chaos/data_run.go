@@ -44,7 +44,7 @@ var bankFile = template.Must(template.New("").Parse(`services:
     healthcheck: {test: [CMD, pg_isready, -h, 127.0.0.1], interval: 10s, timeout: 10s, retries: 3, start_period: 2m, start_interval: 1s}
     deploy: {update_config: {monitor: 1s}, rollback_config: {monitor: 1s}}
     x-gitswarm:
-      backup: { {{- if not .Files}}type: postgres, schedule: "* * * * *", {{end}}keep: {{.Keep}}}
+      backup: { {{- if not .Files}}type: postgres, schedule: "* * * * *", continuous: true, {{end}}keep: {{.Keep}}}
       standby: {interval: 8s}
 {{- if .Automatic}}
       failover: {max_data_loss: ` + maxDataLoss.String() + `}
@@ -153,6 +153,7 @@ func (d *dataRun) play(ctx context.Context, sabotage func(context.Context, *data
 		d.logf("all faults and operations have ended")
 		if d.settle(ctx, time.Now()) {
 			d.finalAudit(ctx)
+			d.auditWindows(ctx)
 		}
 	}
 	stop()
@@ -160,8 +161,8 @@ func (d *dataRun) play(ctx context.Context, sabotage func(context.Context, *data
 	d.judge()
 }
 
-// settle waits until the database accepts writes, and has a standby copy and an off-site backup
-// that were both taken after since.
+// settle waits until the database accepts writes, and has a standby copy, an off-site backup and
+// any recovery window that all have data from after since.
 func (d *dataRun) settle(ctx context.Context, since time.Time) bool {
 	var lastBackup time.Time
 	err := d.await(ctx, 2*d.recovery, func() error {
@@ -184,6 +185,8 @@ func (d *dataRun) settle(ctx context.Context, since time.Time) bool {
 			return errors.New("no new backup has reached the bucket")
 		case !view.Standby.Usable || view.Standby.Taken.Before(since):
 			return fmt.Errorf("the standby copy is not up to date: %+v", view.Standby)
+		case !d.Files && !slices.ContainsFunc(view.windows, func(w window) bool { return w.growsSince(since) }):
+			return fmt.Errorf("no recovery window is up to date: %+v", view.windows)
 		}
 		return nil
 	})
