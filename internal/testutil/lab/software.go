@@ -85,8 +85,9 @@ func applicationImages() []image {
 func postgresImage(name, volume, dataDir string) image {
 	return image{
 		name:     name,
-		packages: []string{"postgresql"},
+		packages: []string{"postgresql", "findutils", "grep", "mawk", "tar"},
 		setup: "ln -s /usr/lib/postgresql/*/bin/* /usr/local/bin/; rm -rf /usr/lib/postgresql/*/lib/bitcode; mkdir /docker-entrypoint-initdb.d; " +
+			"ln -s mawk /usr/bin/awk; " +
 			"sed -i \"s/^#*listen_addresses.*/listen_addresses = '*'/\" /usr/share/postgresql/*/postgresql.conf.sample",
 		files: map[string]string{"usr/local/bin/docker-entrypoint.sh": "postgres-entrypoint.sh"},
 		user:  "postgres",
