@@ -4,7 +4,7 @@
 # prepare_recovery MAJOR: empties the data directory. As root, it prints UID:GID for the other functions.
 prepare_recovery() {
 	read_settings
-	program pg_waldump >/dev/null
+	for tool in pg_waldump pg_controldata awk find grep tar; do program $tool >/dev/null; done
 	installed=$(postgres -V | sed 's/^[^0-9]*\([0-9]*\).*/\1/')
 	[ "$installed" = "$1" ] ||
 		fail "the continuous backup is of PostgreSQL $1, but the image has version $installed; restore a dump, or use --from in a stack that runs version $1"
