@@ -117,11 +117,11 @@ func (t *term) trimWindow(ctx context.Context, client *offsite.Target, w continu
 	if cutoff.After(w.Uploaded.Time) {
 		cutoff = w.Uploaded.Time
 	}
-	first, found := w.BaseFor(cutoff)
+	needed, found := w.BaseFor(cutoff)
 	if !found {
 		return nil
 	}
-	err := deleteManifests(ctx, client, w, first.ID)
+	first, err := deleteUnlockedManifests(ctx, client, w, needed)
 	if err != nil || windowInUse(t.Store.View(), w) {
 		return err
 	}
@@ -135,6 +135,22 @@ func (t *term) trimWindow(ctx context.Context, client *offsite.Target, w continu
 	log, logErr := deleteBelow(ctx, client, archive.LogDir(w), w.Server.Segment(first.Start))
 	err = t.backupTargets().UpdateWindow(ctx, w, func(w *continuous.Window) { w.Size = max(w.Size-bases-log, 0) })
 	return errors.Join(baseErr, logErr, err)
+}
+
+// deleteUnlockedManifests takes the base backups before a needed one out of the catalog, and returns the oldest that
+// remains. It goes one by one, because under a lock that outlasts the period, the newer ones are always locked.
+func deleteUnlockedManifests(ctx context.Context, client *offsite.Target, w continuous.Window, needed continuous.Base) (continuous.Base, error) {
+	first := w.Bases[0]
+	for _, base := range w.Bases[:slices.Index(w.Bases, needed)+1] {
+		err := deleteManifests(ctx, client, w, base.ID)
+		if _, locked := errors.AsType[*offsite.LockedError](err); locked {
+			break
+		} else if err != nil {
+			return first, err
+		}
+		first = base
+	}
+	return first, nil
 }
 
 // deleteManifests takes a window's base backups out of the catalog: those before an ID, or all if it is empty.

@@ -15,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/minio/minio-go/v7"
+
 	"github.com/gitswarm/gitswarm/internal/continuous"
 	"github.com/gitswarm/gitswarm/internal/continuous/archive"
 	"github.com/gitswarm/gitswarm/internal/control"
@@ -224,6 +226,7 @@ func TestRecoveryWindows(t *testing.T) {
 		"the slot is dropped when they are switched off":      testWindowSwitchOff,
 		"a missing target is a problem":                       testWindowWithoutTarget,
 		"retention keeps the period and what is being read":   testWindowRetention,
+		"retention deletes what is no longer locked":          testLockedWindowRetention,
 		"a removed one does not return":                       testWindowRemoval,
 		"another cluster imports them":                        testWindowImport,
 		"a superseded site stops uploading":                   testWindowSuperseded,
@@ -354,6 +357,25 @@ func testWindowRetention(c *windowCluster) {
 	close(release)
 	c.await("another window", func() bool { c.jump(time.Second); _, _, ok := c.open().Period(); return ok })
 	c.wantStored(w, 0, 0)
+}
+
+// If a bucket locks objects for longer than the period, some of the expired base backups are always locked.
+func testLockedWindowRetention(c *windowCluster) {
+	c.check(c.s3.Client.MakeBucket(c.Context(), "locking", minio.MakeBucketOptions{ObjectLocking: true}))
+	c.url = "s3://locking/site"
+	w := c.started()
+	for bases := 2; bases <= 4; bases++ {
+		c.jump(49 * time.Hour)
+		w = c.awaitUsable(continuous.Window{}, bases)
+	}
+	hold := func(status minio.LegalHoldStatus) {
+		key := "site/" + archive.ManifestKey(w, w.Bases[1].ID)
+		c.check(c.s3.Client.PutObjectLegalHold(c.Context(), "locking", key, minio.PutObjectLegalHoldOptions{Status: &status}))
+	}
+	hold(minio.LegalHoldEnabled)
+	c.wantStored(w, 3, 3)
+	hold(minio.LegalHoldDisabled)
+	c.wantStored(w, 2, 2)
 }
 
 func testWindowRemoval(c *windowCluster) {
