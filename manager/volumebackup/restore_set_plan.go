@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/control"
@@ -28,7 +29,8 @@ type setPlan struct {
 	data    stackData
 	lists   map[swarm.VolumeID]copies.List // of the source volumes
 	jobs    []restoreJob
-	chosen  copies.List // of each job
+	chosen  copies.List      // of each job
+	intact  []swarm.VolumeID // these keep their data; see recoversFromNewerCopies
 
 	masks bool // the volume that is being planned passes through its mask
 }
@@ -182,6 +184,7 @@ func (p *setPlan) choose(view *store.View, l layout, source swarm.VolumeID, list
 		return nil, skipError{errors.New("it was created after that backup")}
 	}
 	if source == l.id && list.Intact() && p.recoversFromNewerCopies() {
+		p.intact = append(p.intact, l.id)
 		return nil, skipError{errors.New("its data is intact, and fits the copies of the lost volumes better than a backup; " +
 			"to set back every volume, pass the ID of a backup of the stack")}
 	}
@@ -300,15 +303,8 @@ func (p *setPlan) addNotes(view *store.View) {
 	if len(p.chosen) == 0 || p.NeedsBackup {
 		return
 	}
-	first := p.chosen[0]
-	apart := slices.ContainsFunc(p.chosen, func(c copies.Copy) bool { return c.Volume != first.Volume && !c.Backup.SameSet(first.Backup) })
-	if apart && p.takesNewest() {
-		note := "these copies were not taken together, so the volumes may not fit each other"
-		sets := p.lists[first.Volume].Usable().Where(func(c copies.Copy) bool { return c.Backup.Set != "" })
-		if c, found := sets.Newest(); found {
-			note += "; for the newest backup of the whole stack, pass the ID " + c.Backup.Set
-		}
-		p.Notes = append(p.Notes, note)
+	if p.takesNewest() {
+		p.noteTimes(view)
 	}
 	for _, c := range p.chosen {
 		name := view.VolumeName(c.Volume).Shown()
@@ -322,6 +318,9 @@ func (p *setPlan) addNotes(view *store.View) {
 			if c.Kind == copies.Backup && (newer.Kind == copies.Backup || !newer.Complete) {
 				p.Notes = append(p.Notes, fmt.Sprintf("%s has newer data in %s", name, newer.Describe()))
 			}
+		}
+		if window, found := windowAfter(p.lists[c.Volume], c); found && p.request.From == "" {
+			p.Notes = append(p.Notes, fmt.Sprintf("%s has newer data in %s%s", name, window.Describe(), windowDefects[window.Defect]))
 		}
 		if deleted, found := deletedAfter(p.lists[c.Volume], c); found && c.Kind == copies.Backup && p.request.From == "" {
 			p.Notes = append(p.Notes, fmt.Sprintf("%s had newer data when it was deleted; to bring that back, run `gitswarm volume restore %[1]s %s`", name, deleted.ID))
@@ -337,6 +336,44 @@ func (p *setPlan) addNotes(view *store.View) {
 			p.data.skip(view.VolumeName(v.ID).Shown(), fmt.Sprintf("stack %s has no volume with that name", p.request.Stack))
 		}
 	}
+}
+
+// noteTimes warns if the volumes will have the data of different times.
+func (p *setPlan) noteTimes(view *store.View) {
+	first := p.chosen[0]
+	apart := slices.ContainsFunc(p.chosen, func(c copies.Copy) bool {
+		behindIntact := len(p.intact) > 0 && !c.Complete
+		return behindIntact || c.Volume != first.Volume && !c.Backup.SameSet(first.Backup)
+	})
+	if !apart {
+		return
+	}
+	var times []string
+	for _, c := range p.chosen {
+		times = append(times, view.VolumeName(c.Volume).Shown()+" from "+formatPoint(c.Taken.Truncate(time.Second)))
+	}
+	for _, volume := range p.intact {
+		times = append(times, view.VolumeName(volume).Shown()+" from now")
+	}
+	note := "the volumes may not fit each other, because their data is from different times: " + strings.Join(slices.Compact(times), ", ")
+	sets := p.lists[first.Volume].Usable().Where(func(c copies.Copy) bool { return c.Backup.Set != "" })
+	if c, found := sets.Newest(); found {
+		note += "; for the newest backup of the whole stack, pass the ID " + c.Backup.Set
+	}
+	p.Notes = append(p.Notes, note)
+}
+
+// windowDefects has the clauses that say why a window is not the default.
+var windowDefects = map[copies.Defect]string{
+	copies.Damaged:     ", which is damaged",
+	copies.FailedDrill: ", which failed its restore drill",
+}
+
+// windowAfter returns the newest window that goes beyond a backup.
+func windowAfter(list copies.List, backup copies.Copy) (copies.Copy, bool) {
+	return list.OfKind(copies.Window).Where(func(c copies.Copy) bool {
+		return backup.Kind == copies.Backup && c.Defect != copies.Forked && c.Taken.After(backup.Taken)
+	}).Newest()
 }
 
 // deletedAfter returns the newest data that continues a backup and was set aside, if the volume has since started empty.

@@ -1,6 +1,9 @@
 package volumebackup
 
 import (
+	"cmp"
+	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -107,6 +110,83 @@ func TestStackRestoreSaysWhichVolumeGetsAnOlderBackup(t *testing.T) {
 		c.want("copy", earlier.Volumes[0].Copy, "1")
 		c.want("note", earlier.Notes[0], "shop/data has no continuous backup of that time, so it gets backup 1, which is 30m0s older")
 	})
+}
+
+// The database is on n1 and the uploads are on n2. Both have a backup in the bucket from 01:00, and the window ends at 09:00.
+func TestStackRestoreAfterALostNodeSaysWhatTimesItMixes(t *testing.T) {
+	const apart = "the volumes may not fit each other, because their data is from different times: "
+	for name, test := range map[string]struct {
+		lost          []swarm.NodeID
+		damage        string
+		copies, notes string
+	}{
+		"uploads are intact": {
+			lost: []swarm.NodeID{"n1"}, copies: "shop/data window-1 09:00",
+			notes: apart + "shop/data from 2000-01-01T09:00:00Z, shop/uploads from now; for the newest backup of the whole stack, pass the ID 1",
+		},
+		"uploads are lost too": {
+			lost: []swarm.NodeID{"n1", "n2"}, copies: "shop/data window-1 09:00, shop/uploads 1 01:00",
+			notes: apart + "shop/data from 2000-01-01T09:00:00Z, shop/uploads from 2000-01-01T01:00:00Z; " +
+				"for the newest backup of the whole stack, pass the ID 1",
+		},
+		"only uploads are lost": {
+			lost: []swarm.NodeID{"n2"}, copies: "shop/data 1 01:00, shop/uploads 1 01:00",
+			notes: "shop/data has newer data in the continuous backup window-1",
+		},
+		"the window is damaged": {
+			lost: []swarm.NodeID{"n1"}, damage: "a chunk is missing", copies: "shop/data 1 01:00, shop/uploads 1 01:00",
+			notes: "shop/data has newer data in the continuous backup window-1, which is damaged",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inShop(t, swarm.BackupPolicy{Volume: "data", Type: swarm.Postgres}, func(c shop) {
+				p := c.planAfterLoss(test.lost, test.damage)
+				var chosen []string
+				for i, v := range p.Volumes {
+					taken := cmp.Or(p.jobs[i].Staging.At, p.jobs[i].backup.Began)
+					chosen = append(chosen, v.Volume+" "+v.Copy+" "+taken.UTC().Format("15:04"))
+				}
+				c.want("copies", strings.Join(chosen, ", "), test.copies)
+				c.want("notes", strings.Join(p.Notes, "\n"), test.notes)
+			})
+		})
+	}
+}
+
+func (c shop) planAfterLoss(lost []swarm.NodeID, damage string) setPlan {
+	c.stepDown()
+	c.skip(10 * time.Hour)
+	hour := func(n int) time.Time { return time.Date(2000, 1, 1, n, 0, 0, 0, time.UTC) }
+	for _, b := range c.Backups() {
+		c.do(store.Command{DropBackup: &b})
+	}
+	c.do(store.Command{PutBackupTarget: &swarm.BackupTarget{Name: "s3"}})
+	c.setNode("n3", swarm.NodeReady)
+	nightly := func(b *swarm.Backup) { b.Node, b.Set, b.Began, b.Ended = "n3", "1", hour(1), hour(1) }
+	c.seed("1", nightly, func(b *swarm.Backup) { b.Type = swarm.Postgres })
+	c.seed("1", nightly, asArchive, func(b *swarm.Backup) { b.Volume, b.Service, b.From = "shop/uploads", "shop/web", "n2" })
+	c.do(store.Command{PutWindow: &continuous.Window{
+		Volume: "shop/data", ID: testWindow, Target: "s3", Damage: damage,
+		Bases: []continuous.Base{{ID: "a", End: continuous.Mark{LSN: 1, Time: hour(2)}}}, Uploaded: continuous.Mark{LSN: 2, Time: hour(9)},
+	}})
+	for _, node := range lost {
+		c.setNode(node, swarm.NodeDown)
+	}
+	view, leader := c.Store.View(), &term{Controller: c.Controller, contents: c.loadStack, users: liveTasks}
+	lists := map[swarm.VolumeID]copies.List{"shop/data": copiesOf(view, "shop/data"), "shop/uploads": copiesOf(view, "shop/uploads")}
+	leader.Runs = spareNode{c.nodes}
+	p, err := leader.planRestoreSet(c.Context(), view, control.StackRestoreRequest{Stack: "shop"}, lists)
+	if err != nil {
+		c.Fatal(err)
+	}
+	return p
+}
+
+// spareNode places the restores of lost volumes on n3.
+type spareNode struct{ *stagingNodes }
+
+func (spareNode) PlaceRestore(_ context.Context, r swarm.Restore, _ swarm.Service) (swarm.NodeID, error) {
+	return cmp.Or(r.To, "n3"), nil
 }
 
 func TestOpenWindowIsDrilledOnceOrOnSchedule(t *testing.T) {
