@@ -264,5 +264,9 @@ func (t *term) recordWindowDrill(ctx context.Context, r swarm.Restore) error {
 		return fmt.Errorf("record restore drill of %s of volume %s: %w", r.Staging.Window, r.Volume.Shown(), err)
 	}
 	t.drills.Delete(r.Volume)
-	return nil
+	return t.updateHistory(ctx, r.Service.Stack(), r.Volume, func(h *swarm.DrillHistory) {
+		if h.Skipped = ""; r.Staging.Failure == swarm.RestoreInconclusive {
+			h.Skipped = r.Problem
+		}
+	})
 }

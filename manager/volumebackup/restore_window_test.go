@@ -199,7 +199,11 @@ func TestOpenWindowIsDrilledOnceOrOnSchedule(t *testing.T) {
 		job, err := c.leader.planDrill(c.Context(), c.Store.View(), s, window)
 		c.want("error", err, nil)
 		c.want("time", job.Staging.At.Equal(c.after(120)), true)
+		skipped := func() string { record, _ := c.Store.View().Stack("shop"); return record.Drills["shop/data"].Skipped }
+		c.want("error", c.leader.recordSkipped(c.Context(), "shop", "shop/data", errInjected), nil)
+		c.want("reason before the drill", skipped(), errInjected.Error())
 		c.want("error", c.leader.recordDrill(c.Context(), job.Restore), nil)
+		c.want("reason after the drill", skipped(), "")
 		c.want("verified", copiesOf(c.Store.View(), "shop/data").OfKind(copies.Window)[0].Verified, true)
 
 		later := now.Add(48 * time.Hour)
