@@ -143,6 +143,9 @@ func (t *term) recoverWindow(ctx context.Context, job *restoreJob) error {
 	for {
 		err := t.recoverFrom(ctx, job, client, w)
 		damage, damaged := errors.AsType[*archive.DamageError](err)
+		if err == nil && w.Damage != "" {
+			t.rechecks.Store(w.ID, true)
+		}
 		if !damaged {
 			if offsite.IsStorageError(err) {
 				return environmentError{fmt.Errorf("backup target %s: %w", w.Target, err)}

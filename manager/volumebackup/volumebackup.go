@@ -106,6 +106,8 @@ type term struct {
 	cancels sync.Map // context.CancelCauseFunc of each running backup, by swarm.VolumeID
 	drills  sync.Map // time.Time of this leader's last attempt at a drill that has no result, by swarm.VolumeID
 
+	rechecks sync.Map // IDs of the damaged windows from which a recovery has just succeeded
+
 	seeding chan struct{} // has an element while a seed is being prepared
 
 	retries   controller.Retries[string] // of periodic work

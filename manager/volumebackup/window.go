@@ -47,6 +47,9 @@ func (t *term) reconcileWindows(ctx context.Context) {
 				return t.switchOff(ctx, w.Volume, continuous.Disabled, "")
 			})
 		}
+		if _, due := t.rechecks.LoadAndDelete(w.ID); due {
+			t.jobs.Start(ctx, "check "+w.ID, func(ctx context.Context) error { return t.recheckWindow(ctx, w) })
+		}
 	}
 	t.jobs.Start(ctx, "empty recovery windows", t.dropEmptyWindows)
 }

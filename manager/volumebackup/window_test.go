@@ -224,6 +224,7 @@ func TestRecoveryWindows(t *testing.T) {
 		"a gap, damage, a generation or an epoch ends one":    testWindowEnds,
 		"a lasting failure is recorded once":                  testWindowProblem,
 		"the slot is dropped when they are switched off":      testWindowSwitchOff,
+		"damage ends when all objects can be read again":      testWindowRepair,
 		"a missing target is a problem":                       testWindowWithoutTarget,
 		"retention keeps the period and what is being read":   testWindowRetention,
 		"retention deletes what is no longer locked":          testLockedWindowRetention,
