@@ -158,6 +158,15 @@ files_owner() {
 	[ -e "$data/standby.signal" ] || [ -z "$password$app_password${POSTGRES_HOST_AUTH_METHOD-}" ] || print_owner "$data" PG_VERSION
 }
 
+# detach_copy leaves another server's files as a dump would. They would otherwise consume changes that a publisher
+# keeps for the original, and write into the original's archive. Bitnami's files have no postgresql.conf.
+detach_copy() {
+	ask 'UPDATE pg_subscription SET subenabled = false' || return
+	config=$data/postgresql.conf
+	[ -e "$config" ] || config=/dev/null
+	[ "$(postgres -D "$data" -c config_file="$config" -C archive_mode)" = off ] || ask 'ALTER SYSTEM SET archive_mode = off'
+}
+
 # adopt_files works on the files of another server, whose superuser and password are unknown. It runs
 # as their owner, and starts a server of its own that only that user can reach.
 adopt_files() {
@@ -166,10 +175,11 @@ adopt_files() {
 	program pg_ctl >/dev/null
 	work=$data/$scratch
 	rm -rf "$data/postmaster.pid" "$work" && mkdir -m 700 "$work" && echo 'local all all trust' >"$work/hba" || exit
-	# The limits only have to admit the slots and prepared transactions that the files may have.
+	# The limits only have to admit the slots, prepared transactions and log segments that the files may have.
 	set -- -D "$data" -c config_file=/dev/null -c hba_file="$work/hba" -c ident_file=/dev/null -c listen_addresses= -c port=5432 \
 		-c unix_socket_directories="$work" -c archive_mode=off -c ssl=off -c synchronous_standby_names= -c shared_preload_libraries= \
-		-c wal_level=logical -c max_replication_slots=100 -c max_prepared_transactions=100 -c max_logical_replication_workers=0
+		-c wal_level=logical -c max_replication_slots=100 -c max_prepared_transactions=100 -c max_logical_replication_workers=0 \
+		-c min_wal_size=2GB -c max_wal_size=2GB
 	echo "CREATE ROLE $scratch SUPERUSER LOGIN" | postgres --single "$@" -c exit_on_error=on template1 >"$work/log" 2>&1 ||
 		fail "$(grep -e FATAL -e ERROR "$work/log" || tail -n 1 "$work/log")"
 	postgres "$@" </dev/null >"$work/log" 2>&1 &
@@ -181,8 +191,7 @@ adopt_files() {
 	done
 	adopt_database && adopt_logins "$(matching "$admin" contains "$(list_logins)")" && ask 'ALTER ROLE :"new" SUPERUSER LOGIN' '' "$admin" && set_password "$admin" "$password" || exit
 	PGUSER=$admin
-	# As after a dump. The copy would otherwise consume changes that the publisher keeps for the original.
-	[ -z "$foreign" ] || ask 'UPDATE pg_subscription SET subenabled = false' || exit
+	[ -z "$foreign" ] || detach_copy || exit
 	ask "DROP ROLE $scratch" && expect_login || exit
 	kill -INT $server && wait $server && rm -rf "$work"
 }

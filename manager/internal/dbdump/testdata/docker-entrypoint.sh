@@ -7,7 +7,8 @@ umask 022
 cd /mnt/data
 
 postgres_init() {
-	initdb --no-sync --username "$POSTGRES_USER" --pwfile "$POSTGRES_PASSWORD_FILE" --auth scram-sha-256
+	read -ra options <<<"${POSTGRES_INITDB_ARGS-}"
+	initdb --no-sync --username "$POSTGRES_USER" --pwfile "$POSTGRES_PASSWORD_FILE" --auth scram-sha-256 "${options[@]}"
 	pg_ctl -w start -o "-c listen_addresses='' -p 5432 -k /run/db"
 	PGPASSWORD=$(<"$POSTGRES_PASSWORD_FILE") psql -v ON_ERROR_STOP=1 -h /run/db -p 5432 -U "$POSTGRES_USER" postgres <<-SQL
 		CREATE DATABASE $POSTGRES_DB;
