@@ -271,7 +271,9 @@ func (t *term) planCopy(ctx context.Context, view *store.View, p *setPlan, volum
 		return fmt.Errorf("%s would be restored next to another replica on %s, so the two cannot switch together; run `gitswarm stop %s`, "+
 			"restore each volume by its name, and run `gitswarm start %[3]s`", volumeslots.Describe(job.Slots), hostname(view, job.To), p.request.Stack)
 	}
-	if job.backup.Files && !startsAlone(p.data, job.service) { // its files are checked against their digest
+	// Without a verification, another stack's files would keep its passwords, subscriptions and archive.
+	adopted := job.database() == swarm.Postgres && t.foreign(&job)
+	if job.backup.Files && !adopted && !startsAlone(p.data, job.service) { // its files are checked against their digest
 		job.Staging.SkipVerify = true
 	}
 	next := job.next

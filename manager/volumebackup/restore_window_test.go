@@ -112,6 +112,29 @@ func TestStackRestoreSaysWhichVolumeGetsAnOlderBackup(t *testing.T) {
 	})
 }
 
+func TestStackRestoreAdoptsAnotherStacksDatabaseThatHasDependencies(t *testing.T) {
+	inWindowed(t, func(c windowed) {
+		c.deploy("shop", swarm.BackupPolicy{Volume: "data", Type: swarm.Postgres}, func(s *swarm.Service) {
+			s.Replicas, s.DependsOn = 1, []swarm.Dependency{{Service: "web"}}
+		})
+		w, _ := c.Store.View().Window("shop/data", testWindow)
+		w.Volume, w.Version = "live/data", 0
+		c.do(store.Command{PutWindow: &w})
+		skipsAdoption := func(from swarm.StackName) bool {
+			source := swarm.NewVolumeID(from, "data")
+			request := control.StackRestoreRequest{Stack: "shop", From: from, Point: control.Point{Time: c.after(90)}}
+			lists := map[swarm.VolumeID]copies.List{source: copiesOf(c.Store.View(), source)}
+			p, err := c.leader.planRestoreSet(c.Context(), c.Store.View(), request, lists)
+			if err != nil {
+				c.Fatal(err)
+			}
+			return p.jobs[0].Staging.SkipVerify
+		}
+		c.want("own files", skipsAdoption("shop"), true)
+		c.want("another stack's files", skipsAdoption("live"), false)
+	})
+}
+
 // The database is on n1 and the uploads are on n2. Both have a backup in the bucket from 01:00, and the window ends at 09:00.
 func TestStackRestoreAfterALostNodeSaysWhatTimesItMixes(t *testing.T) {
 	const apart = "the volumes may not fit each other, because their data is from different times: "
