@@ -195,7 +195,7 @@ demo-build: setup compile ## build from source on three nodes: a code change, a 
 	@go run ./test/demo/build
 
 .PHONY: demo-recovery
-demo-recovery: setup-data compile ## fail over PostgreSQL under writes, then follow the runbook for a lost site (needs root; about 3 minutes)
+demo-recovery: setup-data compile ## fail over PostgreSQL under writes, follow the runbook for a lost site, and undo a migration (needs root; about 4 minutes)
 	@go run ./test/demo/recovery
 
 .PHONY: demo-postgres-ha
@@ -360,7 +360,7 @@ test-data: setup-data ## dumps and restores of five real database servers, and t
 	@scripts/databases
 	@$(TEST) -timeout 30m -tags data -p 1 ./manager/internal/dbdump ./nodeagent/internal/volumesync ./test/bench/data
 	@$(TEST) -timeout 30m -tags data ./test/e2e -run 'SeededPreview|StagingIsRefreshed|DeletedRowsAreRecovered|DrillJudges|OffsiteBackupsRestore|SiteIsRestored|PushedImageIsRestored'
-	@$(TEST) -timeout 30m -tags data ./test/e2e -run 'ContinuousBackups'
+	@$(TEST) -timeout 60m -tags data ./test/e2e -run 'ContinuousBackups|MajorUpgrade'
 	@$(TEST) -timeout 30m -tags data ./test/chaos -run 'Sabotage'
 
 .PHONY: test-builds
