@@ -171,11 +171,18 @@ func (t *term) recoverFrom(ctx context.Context, job *restoreJob, client *offsite
 	if err != nil {
 		return err
 	}
+	spec, err := t.unsealed(ctx, job.service.Task)
+	if err != nil {
+		return environmentError{err}
+	}
 	task, err := t.startCommandHost(ctx, job)
 	if err != nil {
 		return startError{err}
 	}
-	recovery := dbdump.Recovery{Server: w.Server, At: job.Staging.At, From: plan.From, To: plan.To, Base: plan.WriteBase, Log: plan.WriteLog}
+	recovery := dbdump.Recovery{
+		Server: w.Server, At: job.Staging.At, Command: spec.Command,
+		From: plan.From, To: plan.To, Base: plan.WriteBase, Log: plan.WriteLog,
+	}
 	err = recovery.Run(ctx, t.command, swarm.ExecRequest{Task: task, Env: t.restoreEnv(job)})
 	_, stopErr := t.stopTask(ctx, task)
 	return cmp.Or(err, stopErr)

@@ -6,6 +6,7 @@ import (
 	_ "embed"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -24,6 +25,9 @@ var recoverScript string
 type Recovery struct {
 	Server continuous.Server
 	At     time.Time // by the database's clock
+
+	// Command is the service's, with its secret part. Its options may name libraries that the log needs.
+	Command []string
 
 	// Every commit before From is older than At, and the log ends at To. Both are ends of records.
 	From, To continuous.LSN
@@ -54,7 +58,11 @@ func (r Recovery) Run(ctx context.Context, run Runner, request swarm.ExecRequest
 		return err
 	}
 	at, timeline := r.At.UTC().Format("2006-01-02 15:04:05.000000"), strconv.Itoa(int(r.Server.Timeline))
-	if err := run(ctx, call("recover", at, timeline, r.From.String(), r.To.String()), nil, io.Discard); err != nil {
+	args := []string{"recover", at, timeline, r.From.String(), r.To.String()}
+	if first := slices.IndexFunc(r.Command, func(arg string) bool { return strings.HasPrefix(arg, "-") }); first >= 0 {
+		args = append(args, r.Command[first:]...)
+	}
+	if err := run(ctx, call(args...), nil, io.Discard); err != nil {
 		return fmt.Errorf("replay the log: %w", err)
 	}
 	return nil

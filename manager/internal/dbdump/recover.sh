@@ -44,7 +44,8 @@ find_target() {
 control() { LC_ALL=C pg_controldata "$data" | sed -n "s/^$1: *//p"; }
 
 # The limits have to admit what the log may have, even if the source raised them after the base backup. Without
-# track_commit_timestamp, the server would delete the source's timestamps.
+# track_commit_timestamp, the server would delete the source's timestamps. min_wal_size must hold two segments,
+# which have up to 1 GB. Without worker processes, no library can run its jobs.
 recovery_settings() {
 	cat <<SETTINGS
 restore_command = 'false'
@@ -54,6 +55,7 @@ hot_standby = off
 listen_addresses = ''
 autovacuum = off
 max_logical_replication_workers = 0
+max_worker_processes = 0
 max_prepared_transactions = $(($(control 'max_prepared_xacts setting') + 500))
 max_locks_per_transaction = $(control 'max_locks_per_xact setting')
 max_replication_slots = 200
@@ -61,20 +63,25 @@ track_commit_timestamp = on
 shared_buffers = 64MB
 fsync = off
 wal_recycle = off
+min_wal_size = 2GB
 max_wal_size = 1TB
 checkpoint_timeout = 1d
 SETTINGS
 	[ "$(cat "$data/PG_VERSION")" -lt 18 ] || echo 'max_active_replication_origins = 200'
 }
 
-# replay runs a server that accepts no client until it has been promoted, and then stops it.
+# preloaded OPTION...: prints the libraries that a server with these options would load from the base backup.
+preloaded() { postgres -D "$data" "$@" -C shared_preload_libraries 2>/dev/null; }
+
+# replay LIBRARIES: runs a server that accepts no client until it has been promoted, and then stops it. If the server
+# fails before that, so does the function, and $work/log has the reason.
 replay() {
 	echo 'local all all reject' >"$work/hba" && : >"$data/recovery.signal" || exit
 	LC_ALL=C postgres -D "$data" -c config_file="$work/settings" -c hba_file="$work/hba" -c ident_file=/dev/null \
-		-c unix_socket_directories="$work" </dev/null >"$work/log" 2>&1 &
+		-c unix_socket_directories="$work" -c shared_preload_libraries="$1" </dev/null >"$work/log" 2>&1 &
 	server=$!
 	until grep -qs '^ready' "$data/postmaster.pid"; do
-		kill -0 $server 2>/dev/null || fail "$(grep -e FATAL -e PANIC "$work/log" || tail -n 3 "$work/log")"
+		kill -0 $server 2>/dev/null || return
 		nap
 	done
 	kill -INT $server
@@ -85,15 +92,18 @@ replay() {
 # number LSN
 number() { echo $(((0x${1%/*} << 32) + 0x${1#*/})); }
 
-# recover TIME TIMELINE FROM TO: see Recovery. None of the source's settings applies.
+# recover TIME TIMELINE FROM TO OPTION...: see Recovery. Of the source's settings, only its libraries may apply.
 recover() {
 	read_settings
 	work=$data/$scratch
 	[ -s "$data/backup_label" ] || fail "the base backup has no backup_label; restore another backup"
 	rm -rf "$work" "$data/standby.signal" && mkdir -m 700 "$work" || exit
+	libraries=$(shift 4 && preloaded "$@") || libraries=$(preloaded) # the options may be those of a shell
 	[ ! -e "$data/postgresql.auto.conf" ] || mv "$data/postgresql.auto.conf" "$work" || exit
 	{ recovery_settings && find_target "$@"; } >"$work/settings" || exit
-	replay
+	# Some extensions write records that only they can replay. Others do not start without their settings.
+	replay '' || { [ -n "$libraries" ] && replay "$libraries"; } ||
+		fail "$(grep -e FATAL -e PANIC "$work/log" || tail -n 3 "$work/log")"
 	# Without a target, recovery succeeds wherever the log breaks off. The new timeline's history says where it ended.
 	history=$data/pg_wal/$(printf %08X $(($2 + 1))).history
 	reached=$(awk 'NF { position = $2 } END { print position }' "$history") || exit

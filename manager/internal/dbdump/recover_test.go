@@ -138,7 +138,10 @@ func (h *history) recoverAs(user, volume string, at time.Time) error {
 	if err != nil {
 		return err
 	}
-	recovery := dbdump.Recovery{Server: h.window.Server, At: at, From: plan.From, To: plan.To, Base: plan.WriteBase, Log: plan.WriteLog}
+	recovery := dbdump.Recovery{
+		Server: h.window.Server, At: at, Command: h.source.command,
+		From: plan.From, To: plan.To, Base: plan.WriteBase, Log: plan.WriteLog,
+	}
 	return recovery.Run(h.Context(), h.run, swarm.ExecRequest{User: user, Env: []string{dbdump.VolumeEnv([]string{volume})}})
 }
 
