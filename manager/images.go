@@ -121,7 +121,9 @@ func (s *clusterState) resolveImages(ctx context.Context, images map[string]swar
 			if err != nil {
 				return &resolveError{image: name, err: err}
 			}
-			facts[i] = factsOf(image)
+			if facts[i] = factsOf(image); !s.store.Speaks(swarm.ChangeLevel) {
+				facts[i].Database, facts[i].Major, facts[i].DataDir = "", "", ""
+			}
 			return nil
 		})
 	}
@@ -138,6 +140,7 @@ func factsOf(image registry.Image) swarm.ImageFacts {
 	return swarm.ImageFacts{
 		Manifest: image.Manifest, Platforms: image.Platforms, Health: image.Health, StopSignal: image.StopSignal,
 		Volumes: image.Volumes, Ports: image.ExposedPorts, Env: image.Env,
+		Database: image.Database, Major: image.Major, DataDir: image.DataDir,
 	}
 }
 

@@ -15,5 +15,6 @@ func ConfigFacts(data []byte) (swarm.ImageFacts, error) {
 	image := config.image()
 	return swarm.ImageFacts{
 		Platforms: []string{config.platform()}, Health: image.Health, StopSignal: image.StopSignal, Volumes: image.Volumes, Ports: image.ExposedPorts,
+		Database: image.Database, Major: image.Major, DataDir: image.DataDir,
 	}, nil
 }

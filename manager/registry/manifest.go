@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
+	"github.com/gitswarm/gitswarm/internal/dbupgrade"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -189,6 +190,7 @@ func platformName(p v1.Platform) string {
 }
 
 func (c imageConfig) image() Image {
+	database, major, dataDir := dbupgrade.Declared(c.Config.Env)
 	date, _ := c.Created.(string)
 	created, _ := time.Parse(time.RFC3339, date)
 	return Image{
@@ -198,6 +200,9 @@ func (c imageConfig) image() Image {
 		ExposedPorts: slices.Sorted(maps.Keys(c.Config.ExposedPorts)),
 		Volumes:      slices.Sorted(maps.Keys(c.Config.Volumes)),
 		Env:          c.variables(),
+		Database:     database,
+		Major:        major,
+		DataDir:      dataDir,
 	}
 }
 

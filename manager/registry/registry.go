@@ -90,6 +90,9 @@ type Image struct {
 	Volumes      []string  // paths in the container, sorted
 	Env          []string  // names of its environment variables, sorted
 	Created      time.Time // zero if unknown
+
+	Database       swarm.DatabaseType // see swarm.ImageFacts
+	Major, DataDir string
 }
 
 // New returns a Client. It fails if the credentials file cannot be understood.

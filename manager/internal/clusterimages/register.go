@@ -52,7 +52,9 @@ func (c *Controller) Register(ctx context.Context, node swarm.NodeID, image swar
 		return registered, fmt.Errorf("register image %s: %w", image.Name(), err)
 	}
 	facts := variants[0].facts
-	facts.Manifest = image.Manifest
+	if facts.Manifest = image.Manifest; !c.Store.Speaks(swarm.ChangeLevel) {
+		facts.Database, facts.Major, facts.DataDir = "", "", ""
+	}
 	for _, other := range variants[1:] {
 		facts.Platforms = union(facts.Platforms, other.facts.Platforms...)
 	}
