@@ -166,8 +166,10 @@ func (v *volumeStore) ReportVolumes() (swarm.VolumeReport, error) {
 		if err != nil && !errors.Is(err, unix.ENOTDIR) {
 			errs = append(errs, err)
 		} else if found.exists {
-			size += len(found.Project) + len(found.Slots)
-			report.Copies = append(report.Copies, found.copy(swarm.VolumeID(name)))
+			entry := found.copy(swarm.VolumeID(name))
+			entry.Postgres = postgresDirectories(filepath.Join(filepath.Dir(found.path), dataDir))
+			size += len(entry.Project) + len(entry.Slots) + len(entry.Postgres)
+			report.Copies = append(report.Copies, entry)
 		}
 	}
 	report.Partial = size > maxReportSize || len(errs) > 0
