@@ -19,7 +19,8 @@ var epoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 // agents answer as their images say, and its clock jumps from one event to the
 // next. It prints all that happens.
 type cluster struct {
-	halted []string // View.Halted
+	halted   []string // View.Halted
+	versions DataVersions
 
 	recovery swarm.SiteRecovery
 
@@ -109,7 +110,7 @@ func (c *cluster) view() View {
 		Obstacles: c.obstacles, Lent: c.lent, Chance: uint64(c.steps), Load: maps.Clone(c.others), History: c.history,
 		Crowded: c.crowded(), Specs: c.specs, Recovery: c.recovery, LockHolders: c.lockHolders,
 		Traffic: c.traffic, Unreachable: c.silent, Settings: swarm.ClusterSettings{RollbackOnErrors: !c.upgraded},
-		Responses: c.responses, Halted: c.halted,
+		Responses: c.responses, Halted: c.halted, Versions: c.versions,
 	}
 	if c.record.Removing {
 		view.Accepted = nil

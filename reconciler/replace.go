@@ -21,6 +21,9 @@ func (s *changes) tend(st *replica, g target, fresh bool) {
 		s.pushGoers(st)
 		return
 	}
+	if other := s.fittingInstead(st.service, g.def); other != nil {
+		g.def, fresh = other, true
+	}
 	if s.tendAroundRestore(st, g) {
 		return
 	}

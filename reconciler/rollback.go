@@ -22,7 +22,7 @@ func group(sv *service) string {
 
 // goesBack reports whether the service is among those that roll back.
 func (s *situation) goesBack(sv *service) bool {
-	return s.rollout.Groups == nil || slices.Contains(s.rollout.Groups, group(sv))
+	return !s.staysUpgraded(sv) && (s.rollout.Groups == nil || slices.Contains(s.rollout.Groups, group(sv)))
 }
 
 // groups returns the stack's rollback groups, sorted.
@@ -54,6 +54,10 @@ func (s *step) fail(f *failure) {
 		s.pause(f)
 		s.interrupt()
 	case sv.policy().OnFailure == swarm.FailurePause:
+		s.pause(f)
+	case s.staysUpgraded(sv):
+		r.Why += "; not rolled back: the data of " + sv.name + " was upgraded, and the old version cannot read it"
+		f.environment = false
 		s.pause(f)
 	case s.view.Healthy == nil:
 		s.failFirstDeployment(f)
@@ -112,6 +116,8 @@ func (s *step) startRollback(f *failure) {
 		s.pause(f)
 		return
 	}
+
+	r.Why += s.upgradedNote()
 
 	// Again, while it is set, says that the environment alone was to blame.
 	if first := r.Turned.IsZero(); first && f.environment {
@@ -174,7 +180,8 @@ func (s *step) wentBack() {
 	}
 	s.quarantine(!s.rollout.Again.IsZero())
 	r := s.rollout
-	if r.Groups != nil && s.view.Healthy != nil && s.content(r.To) != nil {
+	partial := r.Groups != nil || slices.ContainsFunc(s.services, s.staysUpgraded)
+	if partial && s.view.Healthy != nil && s.content(r.To) != nil {
 		s.decision.Settle = s.mixed()
 		s.decision.Healthy = &swarm.Rendered{
 			Revision: r.From.Revision, Author: r.From.Author, Subject: r.From.Subject, Committed: r.From.Committed,

@@ -144,6 +144,19 @@ func (s *story) do(t *testing.T, verb, rest string) {
 		}
 		c.halted = nil
 		s.changed()
+	case "data": // only this stack's db can run on the volume, and the conversion is over
+		c.versions, c.obstacles = DataVersions{}, nil
+		for name, stack := range s.stacks {
+			if db, _ := stack.Service("db"); name == rest {
+				c.versions.Fitting = []swarm.Digest{db.Spec}
+			} else {
+				c.versions.Refuse(db.Spec, "another version")
+			}
+		}
+		s.changed()
+	case "upgrade-fails":
+		c.versions.Failure = rest
+		s.changed()
 	case "idle", "wake": // the stack is a preview that nobody asks for, or somebody again
 		c.record.Preview = new(swarm.Preview)
 		if verb == "idle" {

@@ -64,6 +64,8 @@ type View struct {
 	// Halted are the services that must not run, because a restore is exchanging their data.
 	Halted []string
 
+	Versions DataVersions
+
 	// Planned has, for a plan, the contents that the same commit gives other stacks; nil for one that it removes.
 	Planned map[swarm.StackName]*swarm.Stack
 

@@ -59,6 +59,7 @@ func wantedBy(view *store.View, stackView reconciler.View, service swarm.Service
 			awaitNodeOfMember(&w, view, stackView, service, id, kept)
 		}
 	}
+	w.Blocked = cmp.Or(w.Blocked, stackView.Versions.Refused[task.Spec])
 	blockInRehearsal(&w, view, service, task)
 	colocateWithOwner(&w, stackView, service, task)
 	if !service.Mode.PerNode() {
