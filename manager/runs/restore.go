@@ -39,11 +39,12 @@ func RestoreSpec(id swarm.TaskID, service swarm.Service, r swarm.Restore, idle b
 		spec.ExtraHosts = append(spec.ExtraHosts, swarm.Host{Name: hostname, Address: "127.0.0.1"})
 	}
 
+	readsVolume := r.Staging.UpgradeFrom != "" && r.Staging.UpgradeTo == "" // the old server of an upgrade
 	spec.Mounts = slices.Clone(spec.Mounts)
 	for i, mount := range spec.Mounts {
 		switch id := swarm.NewVolumeID(r.Service.Stack(), mount.Source); {
 		case mount.Kind != swarm.MountVolume || mount.Source == "":
-		case id == r.Volume:
+		case id == r.Volume && !readsVolume:
 			spec.Mounts[i].Source = string(r.StagedVolume())
 		default:
 			spec.Mounts[i].Source, task.Shadowed[mount.Target] = "", id

@@ -68,7 +68,11 @@ func (ch *change) putStaged(old, next swarm.Restore) error {
 			ch.followNewerCopy(node, disk)
 		}
 	}
-	ch.restoreEvent(next)
+	if next.Staging.UpgradeTo != "" {
+		ch.upgradeEvent(next)
+	} else {
+		ch.restoreEvent(next)
+	}
 	return nil
 }
 

@@ -105,7 +105,8 @@ func (t *term) testLogin(ctx context.Context, job *restoreJob) error {
 func (t *term) loginMayDiffer(ctx context.Context, view *store.View, job restoreJob) bool {
 	hasAccounts := job.database() != "" && job.database() != swarm.Redis
 	canAdopt := job.service.Quorum == "" && t.Store.Speaks(swarm.ChangeLevel)
-	if !hasAccounts || !canAdopt || job.from.Defect == copies.Empty {
+	unreadable := crossesUpgrade(view, job.Volume, job.from.ID) // the service could not start on a staged copy
+	if !hasAccounts || !canAdopt || unreadable || job.from.Defect == copies.Empty {
 		return false
 	}
 	then, known := t.specOfData(ctx, view, job)

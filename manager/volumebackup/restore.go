@@ -171,6 +171,10 @@ func (t *term) beginDrill(ctx context.Context, s target, backup swarm.Backup, by
 
 // launch records a new restore or drill, and stages it in the background.
 func (t *term) launch(ctx context.Context, job restoreJob) error {
+	return t.launchWith(ctx, job, t.stage)
+}
+
+func (t *term) launchWith(ctx context.Context, job restoreJob, stage func(context.Context, *restoreJob) error) error {
 	if err := t.addClients(ctx, &job); err != nil {
 		return err
 	}
@@ -184,13 +188,17 @@ func (t *term) launch(ctx context.Context, job restoreJob) error {
 	t.jobs.Start(ctx, "restore "+job.Key(), func(ctx context.Context) error {
 		defer t.restores.cancels.Delete(job.Key())
 		defer cancel()
-		cause := t.stage(staging, &job)
+		cause := stage(staging, &job)
 		if job.upload != nil { // its sender may still be waiting
 			job.upload.Close()
 		}
 		kind := swarm.RestoreCanceled
 		if cause != nil && staging.Err() == nil {
-			kind, cause = t.explainFailure(staging, job, cause)
+			if job.Staging.UpgradeTo != "" {
+				kind = t.upgradeFailure(job, cause)
+			} else {
+				kind, cause = t.explainFailure(staging, job, cause)
+			}
 			if staging.Err() == nil {
 				controller.Persist(ctx, t.Log.With("volume", job.Volume), func() error { return t.failRestore(ctx, job.Restore, kind, cause) })
 			}
@@ -285,7 +293,11 @@ func (t *term) advanceRestores(ctx context.Context) error {
 		if t.settled(view, r) {
 			continue
 		}
-		if kind, cause := t.obstacle(view, r); cause != nil {
+		kind, cause := t.obstacle(view, r)
+		if cause == nil && t.isAbandonedUpgrade(ctx, view, r) {
+			kind, cause = swarm.RestoreCanceled, errors.New("no rollout waits for it anymore")
+		}
+		if cause != nil {
 			if err := t.failRestore(ctx, r, kind, cause); !errors.Is(err, store.ErrStale) {
 				errs = append(errs, err)
 			}

@@ -55,13 +55,14 @@ func (t *term) stage(ctx context.Context, job *restoreJob) error {
 	mayStartServer, getsClients := verifies || seeded, !drill || job.Staging.Open
 	databaseFiles := isDatabaseArchive && mayStartServer && getsClients
 	checksDatabase := databaseFiles && !drill && verifies
+	mayPredateUpgrade := job.service.Image.Database == swarm.Postgres && job.Staging.Window == ""
 	for _, step := range []struct {
 		phase  swarm.RestorePhase
 		needed bool
 		run    func(context.Context, *restoreJob) error
 	}{
 		{swarm.RestorePreparing, true, t.prepare},
-		{swarm.RestorePreparing, checksDatabase && t.fromElsewhere(job), t.expectDatabase},
+		{swarm.RestorePreparing, checksDatabase && (t.fromElsewhere(job) || mayPredateUpgrade), t.expectDatabase},
 		{swarm.RestorePreparing, databaseFiles && t.foreign(job), t.adoptFiles},
 		{swarm.RestorePreparing, databaseFiles && !t.foreign(job), t.testLogin},
 		{swarm.RestoreHolding, !drill, t.stopVolume},

@@ -104,7 +104,9 @@ func (t *term) resume(ctx context.Context, r swarm.Restore) error {
 	if err := cmp.Or(t.reviveUsers(ctx, r), t.recordHistory(ctx, r), t.awaitSwitched(ctx, r)); err != nil {
 		return err
 	}
-	t.judgeApplication(ctx, &r, t.awaitApplication(ctx, r))
+	if !t.awaitsOtherVersion(ctx, r) {
+		t.judgeApplication(ctx, &r, t.awaitApplication(ctx, r))
+	}
 	return t.setPhase(ctx, r, swarm.RestoreDone, nil)
 }
 

@@ -113,6 +113,7 @@ func (t *term) beginIfDue(ctx context.Context, s target, volumeOf map[swarm.Serv
 		wait.deployed = earlier
 	}
 	replace := s.policy.Dumps() && len(backups) > 0 && lostWithNode(view, backups[len(backups)-1])
+	replace = replace || s.policy.Dumps() && predatesUpgrade(view, s.volume, backups)
 	if due := plan.due(backups, wait.deployed, now); !replace && (due.IsZero() || due.After(now)) {
 		return nil, nil
 	}

@@ -438,6 +438,9 @@ func (t *term) planFillOn(ctx context.Context, f fill, node swarm.NodeID) (job r
 		step.slots = cmp.Or(l.copyOf(1).Slots, "1")
 	}
 	job, err = t.planStaged(ctx, view, l, request, []restoreStep{step})
+	if err == nil && seedIsOlder(view, job.service, request.From) { // only that version can adopt the files
+		job.service = job.withImageOf(f.recipe.source)
+	}
 	job.recipe, job.unused = f.recipe, !copiesOf(view, f.ID).Intact()
 	return job, err
 }
