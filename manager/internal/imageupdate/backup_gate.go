@@ -52,12 +52,12 @@ func (g *BackupGate) Hold(ctx context.Context, view *store.View, stack *reconcil
 		return true
 	}
 	points = slices.DeleteFunc(points, func(p versions.Point) bool {
-		return p.Free || p.Reason == versions.ImageUpdate && versions.Continues(stack.Record)
+		return p.Free || p.Reason != versions.Migration && versions.Continues(stack.Record)
 	})
 	reason := g.backUp(ctx, view, *stack, points, now)
 	if reason != "" {
 		stack.Obstacles = []string{reason}
-		stack.Barred = slices.ContainsFunc(points, func(p versions.Point) bool { return p.Reason != versions.ImageUpdate })
+		stack.Barred = slices.ContainsFunc(points, func(p versions.Point) bool { return p.Reason == versions.Migration })
 	}
 	return reason != ""
 }

@@ -29,7 +29,8 @@ func (g *BackupGate) RecoveryPoints(ctx context.Context, view *store.View, stack
 		return nil, nil
 	}
 	points, err := g.beforeMigrations(ctx, view, stack)
-	points = versions.Merge(points, versions.VolumesToBackUp(stack.Healthy, stack.Accepted))
+	points = versions.Merge(points,
+		versions.BeforeMajorVersions(stack.Healthy, stack.Accepted), versions.VolumesToBackUp(stack.Healthy, stack.Accepted))
 	points = slices.DeleteFunc(points, func(p versions.Point) bool {
 		kept, _ := placement.VolumesNamed(view, p.Volume)
 		neverHadData := len(kept) == 0 && len(copies.Of(p.Volume, view.DataState(p.Volume)).OfKind(copies.Backup)) == 0

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/dbupgrade"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -21,8 +22,9 @@ type Reason struct {
 
 // The reasons.
 var (
-	ImageUpdate = Reason{"image update", "set x-gitswarm.update.backup: false"}
-	Migration   = Reason{"migration", "remove before_migrations from the volume's x-gitswarm.backup"}
+	ImageUpdate  = Reason{"image update", "set x-gitswarm.update.backup: false"}
+	Migration    = Reason{"migration", "remove before_migrations from the volume's x-gitswarm.backup"}
+	MajorVersion = Reason{"change of major version", "remove the service's x-gitswarm.backup in the same commit"}
 )
 
 // Point is a recovery point that a rollout needs.
@@ -51,6 +53,17 @@ func (p Point) Describe() string {
 		return "volume " + p.Volume.Shown() + " has a recovery point before the " + p.Reason.Name + " in its continuous backup"
 	}
 	return "volume " + p.Volume.Shown() + " is backed up before the " + p.Reason.Name
+}
+
+// BeforeMajorVersions returns the points of the databases that convert their data by themselves, for good.
+func BeforeMajorVersions(running, next *swarm.Stack) (points []Point) {
+	for _, change := range dbupgrade.Unconverted(running, next) {
+		s := change.Service
+		if old, _ := running.Service(s.Name); s.Backup != nil && old.Backup != nil && s.Backup.Volume == old.Backup.Volume {
+			points = append(points, PointOf(next.Name, *s.Backup, MajorVersion))
+		}
+	}
+	return points
 }
 
 // VolumesToBackUp returns the points that an image update needs: of the volumes with a backup

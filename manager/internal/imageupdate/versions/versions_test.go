@@ -241,3 +241,14 @@ func TestRolloutNeedsARecentBackupOfEveryVolume(t *testing.T) {
 		}
 	}
 }
+
+func TestChangeOfMajorVersionNeedsABackup(t *testing.T) {
+	mysql := func(major string) *swarm.Stack {
+		return &swarm.Stack{Name: "shop", Services: []swarm.Service{{
+			Name: "db", Image: swarm.ImageFacts{Database: swarm.MySQL, Major: major}, Backup: &swarm.BackupPolicy{Volume: "data"},
+			Task: swarm.TaskSpec{Mounts: []swarm.Mount{{Kind: swarm.MountVolume, Source: "data", Target: "/var/lib/mysql"}}},
+		}}}
+	}
+	expect(t, fmt.Sprint(BeforeMajorVersions(mysql("8.0"), mysql("8.4"))), fmt.Sprint([]Point{{Volume: "shop/data", Reason: MajorVersion}}))
+	expect(t, len(BeforeMajorVersions(mysql("8.4"), mysql("8.4"))), 0)
+}
