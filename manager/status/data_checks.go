@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/copies"
+	"github.com/gitswarm/gitswarm/internal/dbupgrade"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -158,7 +159,8 @@ func (p *protected) openRestore() (swarm.Restore, bool) {
 	accepted := slices.ContainsFunc(completed(p.list()), func(b copies.Copy) bool { return b.Backup.By != "" && b.Taken.After(r.Since) })
 	replaced := latest(p.volume.Created, p.volume.Failover.At).After(r.Since)
 	withdrawn := r.Staging.Failure != "" && r.Staging.Failure != swarm.RestoreInterrupted
-	return r, !accepted && !replaced && !withdrawn
+	upgrade := r.Staging.UpgradeTo != "" // its rollout reports the failure
+	return r, !accepted && !replaced && !withdrawn && !upgrade
 }
 
 func (p *protected) checkRestore() DataCheck {
@@ -179,6 +181,9 @@ func (p *protected) checkRestore() DataCheck {
 	c := DataCheck{
 		Event: swarm.NewsRestoring, Instance: r.ID, action: inspectVolume(p.shown(p.id)),
 		Text: fmt.Sprintf("being restored from %s, for %s so far: %s", restoredFrom(r), p.age(cmp.Or(r.Staging.Began, r.Since)), r.Phase.Describe()),
+	}
+	if r.Staging.UpgradeTo != "" {
+		c.Text = fmt.Sprintf("%s, for %s so far: %s", dbupgrade.Name(r), p.age(r.Staging.Began), dbupgrade.Step(r))
 	}
 	if r.Phase == swarm.RestoreSwitching && !p.there(r.To) { // this phase waits for its node without a limit
 		c.Cause = "waiting for " + p.describeLost(r.To) + "; to fail over or to restore on another node, cancel the restore"

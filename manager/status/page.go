@@ -68,7 +68,7 @@ func (s Snapshot) StackOf(r swarm.StackRecord) Stack {
 		stack.Sync, stack.Why = Stale, reading.Text
 	}
 	stack.Environment = s.EnvironmentOf(r.Of())
-	stack.Volumes = s.ProtectionOf(r)
+	stack.Volumes, stack.Upgrades = s.ProtectionOf(r), s.upgradesOf(r.Name)
 	stack.Builds = s.BuildsOf(r)
 	stack.KV = s.usesKV(r)
 	if stack.Runtime == RuntimeHealthy && slices.ContainsFunc(stack.Volumes, func(v Protection) bool { return v.Restore != nil }) {

@@ -127,7 +127,8 @@ type Stack struct {
 
 	Preview *PreviewMark `json:"preview,omitempty" doc:"present only for preview stacks"`
 
-	Volumes []Protection `json:"volumes,omitempty" doc:"volumes with backups, a standby copy or a restore"`
+	Volumes  []Protection `json:"volumes,omitempty" doc:"volumes with backups, a standby copy or a restore"`
+	Upgrades []string     `json:"upgrades,omitempty" doc:"major upgrades of PostgreSQL that can still be undone, and how"`
 
 	KV bool `json:"kv,omitempty" doc:"the stack has keys or can use the key-value store"`
 

@@ -81,6 +81,7 @@ func (s Snapshot) stoppedOnPurpose(r swarm.StackRecord, service swarm.Service) b
 func (s Snapshot) restartsForRestore(id swarm.ServiceID) bool {
 	return slices.ContainsFunc(s.Restores, func(r swarm.Restore) bool {
 		switches := r.Phase == swarm.RestoreSwitching && s.there(r.To) || r.Phase == swarm.RestoreResuming
-		return switches && slices.Contains(r.Staging.Clients.List(), id)
+		upgrades := r.Staging.UpgradeTo != "" && r.Phase >= swarm.RestoreHolding && r.Phase <= swarm.RestoreResuming
+		return (switches || upgrades) && slices.Contains(r.Staging.Clients.List(), id) || upgrades && id == r.Service
 	})
 }

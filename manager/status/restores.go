@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/copies"
+	"github.com/gitswarm/gitswarm/internal/dbupgrade"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -34,6 +35,8 @@ type Restore struct {
 	Replicas string `json:"replicas,omitempty" doc:"numbers of the replicas that get the data, such as 2 or 1-3"`
 	Set      string `json:"set,omitempty" doc:"ID of the restore of the whole stack that it belongs to"`
 
+	Upgrade string `json:"upgrade,omitempty" doc:"describes the major upgrade of PostgreSQL that takes the place of a backup"`
+
 	Step    string `json:"step,omitempty" doc:"what the restore is doing; absent once it has ended"`
 	Warning string `json:"warning,omitempty" doc:"a problem after the data was restored"`
 	Failure string `json:"failure,omitempty" enum:"canceled,interrupted,backup-lost,not-needed,with-stack,inconclusive" doc:"kind of problem; absent for other causes"`
@@ -56,6 +59,11 @@ func RestoreOf(s Snapshot, r swarm.Restore) Restore {
 		view.Step = "reading " + copies.Describe(r.Staging.Copy)
 	} else if r.Staging.Window != "" && r.Phase == swarm.RestorePreparing {
 		view.Step = "replaying the continuous backup"
+	}
+	if r.Staging.UpgradeTo != "" {
+		if view.Upgrade = dbupgrade.Name(r); view.Step != "" {
+			view.Step = dbupgrade.Step(r)
+		}
 	}
 	if r.Staging.Drill && r.Staging.Seed != "" && view.Step != "" {
 		view.Step = "preparing a seed: " + view.Step

@@ -42,6 +42,8 @@ type Volume struct {
 	Failover   *Failover    `json:"failover,omitempty" doc:"most recent failover to a standby copy"`
 	FailedOver bool         `json:"failedOver,omitempty" doc:"a failover replaced this copy; its node sets it aside when it returns"`
 
+	Upgraded string `json:"upgraded,omitempty" doc:"major upgrade of PostgreSQL that can still be undone, and how"`
+
 	Protection *Protection `json:"protection,omitempty" doc:"present if the volume has backups, a standby copy or a restore"`
 }
 
@@ -157,7 +159,7 @@ func (s Snapshot) volumeOf(volume swarm.KeptVolume, references *ownership.Refere
 	if volume.Current() {
 		view.Slots = volume.Slots.List()
 		view.Standby, view.Failover = s.standbyOf(volume), s.failoverOf(volume.Failover)
-		view.Protection = s.protectionOfCopy(volume)
+		view.Protection, view.Upgraded = s.protectionOfCopy(volume), s.upgradeNote(volume.ID)
 	}
 	if volume.Moved() {
 		view.Services, view.Unused, view.Removal = nil, true, optionalTime(volume.Move.Ended.Add(swarm.MovedKept))

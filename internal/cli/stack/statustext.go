@@ -324,6 +324,9 @@ func writeStack(a *cli.App, w io.Writer, page status.Status, stack status.Stack,
 	writeBuilds(a, w, page.Now, stack.Builds)
 	writeStarts(a, w, page.Now, stack.Services)
 	writeVolumes(a, w, page.Now, stack.Volumes, true)
+	for _, line := range stack.Upgrades {
+		fmt.Fprintln(w, "\n"+line)
+	}
 	if len(tasks) > 0 {
 		fmt.Fprintln(w)
 		TaskTable(a, page.Now, tasks, false).Write(w)

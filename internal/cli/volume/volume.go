@@ -126,7 +126,9 @@ func protectionNote(volume status.Volume, now time.Time) string {
 		return "failing over to " + volume.Standby.Hostname
 	}
 	if p := volume.Protection; p != nil {
-		if r := p.Restore; r != nil && r.Phase != swarm.RestoreFailed.String() {
+		if r := p.Restore; r != nil && r.Upgrade != "" && r.Step != "" {
+			return r.Upgrade + ": " + r.Step
+		} else if r != nil && r.Phase != swarm.RestoreFailed.String() {
 			return fmt.Sprintf("restoring %s: %s", restoredFrom(*r), r.Step)
 		}
 		if p.DataOutside != "" {
@@ -135,6 +137,9 @@ func protectionNote(volume status.Volume, now time.Time) string {
 		if len(p.Problems) > 0 {
 			notes = append(notes, strings.Join(p.Problems, ", ")+"; see gitswarm status")
 		}
+	}
+	if volume.Upgraded != "" {
+		notes = append(notes, volume.Upgraded)
 	}
 	if f := volume.Failover; f != nil && f.KeptUntil != nil && f.KeptUntil.After(now) {
 		notes = append(notes, fmt.Sprintf("%s keeps the data from before the failover for %s", f.Hostname, status.Ago(f.KeptUntil.Sub(now))))
