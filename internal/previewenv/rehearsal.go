@@ -33,6 +33,7 @@ const (
 	NoSeed          Verdict = "no-seed"          // no volume gets data, so there is nothing to rehearse
 	SeedWithheld    Verdict = "seed-withheld"    // a volume got no seed, although the preview has one; see Data.Withheld
 	Unchanged       Verdict = "unchanged"        // the rollback had nothing to replace
+	Upgraded        Verdict = "upgraded"         // the running release's PostgreSQL cannot read the data anymore
 )
 
 // Rehearsal is the result of deploying a preview's commit over the running release, on fresh data. Only Why
@@ -113,7 +114,7 @@ func (r Rehearsal) Phase() RehearsalPhase {
 
 // RollbackFails reports whether the running release was found not to work on the migrated data.
 func (r Rehearsal) RollbackFails() bool {
-	return r.Rollback == Unhealthy || r.Rollback == MigrationFailed
+	return r.Rollback == Unhealthy || r.Rollback == MigrationFailed || r.Rollback == Upgraded
 }
 
 // RehearsalSubject identifies what a rehearsal of the preview tests. A result counts only for its subject.

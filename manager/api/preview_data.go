@@ -95,6 +95,8 @@ func rehearsalSummary(r previewenv.Rehearsal) string {
 		return "the commit was not rehearsed, because a volume no longer gets its data"
 	case r.Migration != previewenv.Worked:
 		return "the commit could not be rehearsed"
+	case r.Rollback == previewenv.Upgraded:
+		return "the rehearsal passed, but a rollback would not work: the old PostgreSQL cannot read the upgraded data"
 	case r.RollbackFails():
 		return "the rehearsal passed, but a rollback would not work"
 	case r.Rollback == previewenv.Worked:

@@ -142,6 +142,7 @@ func interference(view *store.View, temporary previewenv.Preview, tasks map[swar
 			timedOut[step.Task] = step.Failed
 		}
 	}
+	upgraded := lastUpgrade(view, temporary.Stacks).ID != "" // the commit itself has stopped the database
 	for _, id := range slices.Sorted(maps.Keys(tasks)) {
 		task := tasks[id]
 		if task.Status.Started.IsZero() || task.Run != nil && !task.IsPreStart() {
@@ -150,7 +151,8 @@ func interference(view *store.View, temporary previewenv.Preview, tasks map[swar
 		node, _ := view.Node(task.Node)
 		nodeFailed := node.State != swarm.NodeReady || node.Since.After(task.Created) || task.Status.Unready
 		ownDeadline := task.IsPreStart() && (task.Status.State.Live() || timedOut[id]) // it is excused for that too
-		if nodeFailed || task.Excused != "" && !ownDeadline || task.Status.Cause == swarm.CauseEnvironment {
+		excused := task.Excused != "" && !ownDeadline && !(upgraded && task.Run == nil)
+		if nodeFailed || excused || task.Status.Cause == swarm.CauseEnvironment {
 			why := cmp.Or(task.Excused, "its node has failed")
 			return obstacle{"another attempt, because a node has interrupted the last one", fmt.Sprintf("%s was interrupted: %s", task.Service, why)}
 		}
@@ -161,8 +163,9 @@ func interference(view *store.View, temporary previewenv.Preview, tasks map[swar
 // checkProgress reports a rollout that cannot begin, for example for lack of capacity.
 func (r *rehearsal) checkProgress(ctx context.Context, temporary previewenv.Preview, stalledSince *time.Time) error {
 	at := slices.IndexFunc(temporary.Stacks, func(s swarm.StackRecord) bool { return s.Rollout.Phase == swarm.PhaseWaiting })
+	upgrade := lastUpgrade(r.Store.View(), temporary.Stacks)
 	switch stalled := time.Since(*stalledSince); {
-	case len(temporary.Data.In(previewenv.Loading)) > 0:
+	case upgrade.ID != "" && !upgrade.Phase.Ended(), len(temporary.Data.In(previewenv.Loading)) > 0:
 		*stalledSince = time.Now()
 	case at < 0:
 		*stalledSince = time.Now()
@@ -175,6 +178,17 @@ func (r *rehearsal) checkProgress(ctx context.Context, temporary previewenv.Prev
 		return r.noteWaiting(ctx, obstacle{waitsForNode, temporary.Stacks[at].Rollout.Why})
 	}
 	return nil
+}
+
+// lastUpgrade returns a major upgrade in one of the stacks that has not failed, or the zero value.
+func lastUpgrade(view *store.View, stacks []swarm.StackRecord) swarm.Restore {
+	for _, restore := range slices.Backward(view.Restores()) {
+		owns := func(s swarm.StackRecord) bool { return cmp.Or(s.LogKey, string(s.Name)) == restore.Staging.Preview }
+		if restore.Staging.UpgradeTo != "" && restore.Phase <= swarm.RestoreDone && slices.ContainsFunc(stacks, owns) {
+			return restore
+		}
+	}
+	return swarm.Restore{}
 }
 
 // stepsOf returns the last run of each pre_start step and job since a time, in the order of their first runs.
@@ -210,6 +224,9 @@ func (r *rehearsal) stepsOf(tasks map[swarm.TaskID]swarm.Task, since time.Time, 
 // that was healthy before. This is not `gitswarm rollback`, whose rollout would only report failing requests,
 // and give a slow application less time to start.
 func (r *rehearsal) rollBack(ctx context.Context, migrated outcome) (previewenv.Verdict, error) {
+	if lastUpgrade(r.Store.View(), migrated.stacks).ID != "" {
+		return previewenv.Upgraded, nil
+	}
 	accept, began := &store.AcceptStacks{}, r.Store.Now()
 	for _, stack := range migrated.stacks {
 		at := slices.IndexFunc(stack.History, func(e swarm.Ended) bool {

@@ -195,6 +195,8 @@ func rollbackText(r previewenv.Rehearsal, details, inspect string) string {
 		return unchecked + "the " + release + " could not be deployed as a preview. Run " + inspect + " for details."
 	case previewenv.Unchanged:
 		return unchecked + "the commit replaces no service of the " + release + "."
+	case previewenv.Upgraded:
+		return "**A rollback would not work.** The commit upgrades PostgreSQL, and the version of the " + release + " cannot read the new data."
 	case previewenv.Worked:
 		return "**A rollback would work**, as far as a rollout can tell. The " + release + " was started on the migrated data:\n\n" + checksText(r.Checks)
 	}
