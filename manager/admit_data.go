@@ -108,8 +108,11 @@ func (r *renderer) guardData(ctx context.Context, p *proposal) (failed error) {
 		if !change.Resumed { // only a later commit can drop a takeover
 			change.Dropped, change.Refused = p.unclaimed(c), r.refusedGivers(ctx, p, c)
 		}
+		upgrades := r.askForUpgrades(ctx, p.view, c)
 		for _, question := range slices.Backward(cluster.CheckData(change)) {
-			c.ask(question.Alternative, question.Risk)
+			if !concernsUpgrade(question.Risk, upgrades) {
+				c.ask(question.Alternative, question.Risk)
+			}
 		}
 		if change.New {
 			failed = errors.Join(failed, r.askIfLocalRenamed(ctx, p.view, c))

@@ -27,6 +27,7 @@ type advancer struct {
 	responses  *traffic.Observer
 	copies     *hostCopies
 	buckets    *bucketReads
+	upgrades   upgradeStarts
 	unreported map[swarm.StackName]time.Time // when each stack went down or recovered; the entry is removed once an event reports it
 
 	storesSlots bool // all managers support swarm.ReplicaLevel
@@ -50,6 +51,7 @@ func newAdvancer(renderer *renderer) *advancer {
 func (a *advancer) follow(ctx context.Context) error {
 	defer a.updates.gate.Wait()
 	defer a.copies.running.Wait()
+	defer a.upgrades.running.Wait()
 	defer a.buckets.running.Wait()
 	defer a.responses.Close()
 	a.storesSlots = a.store.Speaks(swarm.ReplicaLevel)

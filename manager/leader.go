@@ -177,8 +177,10 @@ func (a *advancer) advance(ctx context.Context, view *store.View, name swarm.Sta
 	if stack, err = a.placer.WithLingering(view, stack); err != nil { // removed services that still serve them
 		return time.Time{}, fmt.Errorf("advance %s: %w", name, err)
 	}
+	upgrades := a.holdForVersions(ctx, view, &stack)    // images that cannot read their data
 	readAt := a.awaitBuckets(ctx, view, &stack, now)    // before a volume starts empty
 	backingUp := a.awaitBackups(ctx, view, &stack, now) // before an image update or a migration
+	a.requestUpgrades(ctx, &stack, upgrades)
 
 	decision, seeded, err := a.decide(ctx, view, stack, now) // reconciler.Advance
 	if err != nil {
@@ -198,7 +200,7 @@ func (a *advancer) advance(ctx context.Context, view *store.View, name swarm.Sta
 	}
 	decide.Volumes = append(decide.Volumes, seeded...)
 	disruption.Guard(quorum.Stack{Record: stack.Record, Accepted: stack.Accepted, Healthy: stack.Healthy, Tasks: stack.Tasks}, &decide)
-	askAt = decision.AskAt
+	askAt = pollVersions(stack, decision.AskAt, now)
 	if !readAt.IsZero() && (askAt.IsZero() || readAt.Before(askAt)) {
 		askAt = readAt
 	}

@@ -353,6 +353,7 @@ func (p *planner) stack(ctx context.Context, c *candidate, declared []swarm.Allo
 	if plan.Problem == nil && len(obstacles) > 0 {
 		plan.Problem = &swarm.Problem{Kind: swarm.ProblemWaiting, Text: obstacles[0]}
 	}
+	p.planUpgrades(ctx, c, &plan)
 	if !c.preview {
 		p.planRecoveryPoints(ctx, stackView, &plan)
 	}
