@@ -3,6 +3,7 @@ package manager
 import (
 	"context"
 
+	"github.com/gitswarm/gitswarm/internal/dbupgrade"
 	"github.com/gitswarm/gitswarm/manager/dispatcher"
 	"github.com/gitswarm/gitswarm/manager/feedback"
 	"github.com/gitswarm/gitswarm/manager/forge"
@@ -64,4 +65,16 @@ func adaptForImageUpdates(c Config) (backups imageupdate.Backups, f forges) {
 	backups, _ = c.Backups.(imageupdate.Backups)
 	f, _ = c.Reviews.(forges)
 	return backups, f
+}
+
+// upgrader converts data to another major version.
+type upgrader interface {
+	BeginUpgrade(context.Context, swarm.StackRecord, dbupgrade.Finding) error
+}
+
+var _ upgrader = (*volumebackup.Controller)(nil)
+
+func adaptUpgrader(backups Backups) upgrader {
+	u, _ := backups.(upgrader)
+	return u
 }

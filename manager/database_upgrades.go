@@ -8,23 +8,16 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/dbupgrade"
 	"github.com/gitswarm/gitswarm/internal/util/bytesize"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
-	"github.com/gitswarm/gitswarm/manager/volumebackup"
 	"github.com/gitswarm/gitswarm/reconciler"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // This file connects major upgrades of PostgreSQL to admission, plans and rollouts. See internal/dbupgrade.
-
-// upgrader converts data to another major version.
-type upgrader interface {
-	BeginUpgrade(context.Context, swarm.StackRecord, dbupgrade.Finding) error
-}
-
-var _ upgrader = (*volumebackup.Controller)(nil)
 
 func (r *renderer) versionJudge(ctx context.Context, view *store.View, record swarm.StackRecord, healthy *swarm.Stack) dbupgrade.Judge {
 	return dbupgrade.Judge{
@@ -100,7 +93,11 @@ func (p *planner) describeUpgrade(ctx context.Context, f dbupgrade.Finding) stri
 		return text + "; its node did not report its size"
 	}
 	basis := "its size"
-	downtime, drilled := dbupgrade.Downtime(size, p.view.BackupsOf(f.Volume))
+	var backups []swarm.Backup
+	for _, c := range slices.Backward(copies.Of(f.Volume, p.view.DataState(f.Volume)).OfKind(copies.Backup)) {
+		backups = append(backups, c.Backup)
+	}
+	downtime, drilled := dbupgrade.Downtime(size, backups)
 	if drilled {
 		basis = "the last drill"
 	}
@@ -171,7 +168,7 @@ func (a *advancer) requestUpgrades(ctx context.Context, stack *reconciler.View, 
 	resting := record.Frozen() || record.IsStopped() || record.Removing
 	free := len(stack.Obstacles) == 0 && !stack.Handovers.Postpones && stack.Versions.Failure == ""
 	reason := fmt.Sprintf("%s waits for its upgrade from PostgreSQL %s to %s", f.Service.Name, f.From, f.To)
-	if backups, ok := a.config.Backups.(upgrader); ok && current && waits && free && !resting {
+	if backups := adaptUpgrader(a.config.Backups); backups != nil && current && waits && free && !resting {
 		stack.Versions.Upgrading = true
 		if err := a.upgrades.begin(ctx, backups, record, f); err != nil {
 			reason += ": " + err.Error()
