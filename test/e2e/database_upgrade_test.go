@@ -231,7 +231,7 @@ func TestMajorUpgradeSurvivesKilledDaemons(t *testing.T) {
 	s.expectEverythingKept("18")
 }
 
-func TestMajorUpgradeInASeededPreview(t *testing.T) {
+func TestMajorUpgradeInAPreview(t *testing.T) {
 	s := newUpgradedShop(t)
 	s.run(0, "volume", "backup", "shop/data")
 	s.run(0, "policy", "grant", "shop/db", "unmasked-data", "previews")
