@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/gitsync"
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/previewenv"
 	"github.com/gitswarm/gitswarm/internal/seeding"
 	"github.com/gitswarm/gitswarm/internal/util/shorten"
@@ -70,7 +71,8 @@ func (r *rehearsal) rehearse(ctx context.Context) (err error) {
 		return err
 	}
 	view := r.Store.View()
-	if !r.expectsData(view.Grants(), func(id swarm.VolumeID) bool { return len(view.BackupsOf(id)) > 0 }) {
+	backedUp := func(id swarm.VolumeID) bool { return len(copies.Of(id, view.DataState(id)).OfKind(copies.Backup)) > 0 }
+	if !r.expectsData(view.Grants(), backedUp) {
 		result.Migration = previewenv.NoSeed
 		return nil
 	}
