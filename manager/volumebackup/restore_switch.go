@@ -101,7 +101,7 @@ func (t *term) resume(ctx context.Context, r swarm.Restore) error {
 		}
 		return t.setPhase(ctx, r, swarm.RestoreDone, nil)
 	}
-	if err := cmp.Or(t.reviveUsers(ctx, r), t.recordHistory(ctx, r), t.awaitSwitched(ctx, r)); err != nil {
+	if err := cmp.Or(t.reviveUsers(ctx, r), t.recordHistory(ctx, r), t.recordRestoredSlot(ctx, r), t.awaitSwitched(ctx, r)); err != nil {
 		return err
 	}
 	if !t.awaitsOtherVersion(ctx, r) {

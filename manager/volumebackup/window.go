@@ -1,6 +1,7 @@
 package volumebackup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -149,7 +150,7 @@ func (t *term) switchOff(ctx context.Context, volume swarm.VolumeID, ending cont
 			return err
 		}
 	}
-	if !slices.ContainsFunc(t.Store.View().WindowsOf(volume), func(w continuous.Window) bool { return w.Slot }) {
+	if !hasSlot(t.Store.View(), volume) {
 		return nil
 	}
 	if gone, err := t.dropSlot(ctx, volume); !gone {
@@ -167,6 +168,23 @@ func (t *term) forgetSlots(ctx context.Context, volume swarm.VolumeID) error {
 		}))
 	}
 	return errors.Join(errs...)
+}
+
+// recordRestoredSlot notes that restored files may have the slot of their source, or at least its limit. A new
+// window takes the slot over, and otherwise switchOff drops it.
+func (t *term) recordRestoredSlot(ctx context.Context, r swarm.Restore) error {
+	view, source := t.Store.View(), cmp.Or(r.Staging.Source, r.Volume)
+	backup, err := findBackup(view, source, r.Backup)
+	isDump := err == nil && !backup.Files
+	if isDump || len(view.WindowsOf(source)) == 0 || hasSlot(view, r.Volume) {
+		return nil
+	}
+	return t.beginWindow(ctx, continuous.Window{Volume: r.Volume, Ending: continuous.Disabled, Ended: t.Store.Now(), Slot: true})
+}
+
+// hasSlot reports whether a volume's server may have a replication slot for a window.
+func hasSlot(view *store.View, volume swarm.VolumeID) bool {
+	return slices.ContainsFunc(view.WindowsOf(volume), func(w continuous.Window) bool { return w.Slot })
 }
 
 // dropSlot reports whether a volume's replication slot is gone. The policy that named the database may be gone

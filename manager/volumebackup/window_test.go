@@ -224,6 +224,7 @@ func TestRecoveryWindows(t *testing.T) {
 		"a gap, damage, a generation or an epoch ends one":    testWindowEnds,
 		"a lasting failure is recorded once":                  testWindowProblem,
 		"the slot is dropped when they are switched off":      testWindowSwitchOff,
+		"a slot in restored files is dropped":                 testRestoredSlot,
 		"damage ends when all objects can be read again":      testWindowRepair,
 		"a missing target is a problem":                       testWindowWithoutTarget,
 		"retention keeps the period and what is being read":   testWindowRetention,
@@ -319,6 +320,23 @@ func testWindowSwitchOff(c *windowCluster) {
 	c.await("the slot to be dropped", func() bool { return !c.current(w).Slot })
 	c.jump(1000 * time.Hour)
 	c.wantStored(w, 1, 1)
+}
+
+func testRestoredSlot(c *windowCluster) {
+	c.deploy("shop", swarm.BackupPolicy{Volume: "data", Type: swarm.Postgres})
+	c.do(store.Command{PutWindow: &continuous.Window{Volume: "live/data", ID: testWindow, Ending: continuous.Disabled, Bases: make([]continuous.Base, 1)}})
+	c.seed("dump", func(b *swarm.Backup) { b.Volume = "live/data" })
+	c.seed("files", asArchive, func(b *swarm.Backup) { b.Volume = "live/data" })
+	leavesSlot := func(source swarm.VolumeID, backup string) bool {
+		r := swarm.Restore{Volume: "shop/data", ID: "r", Service: "shop/db", Backup: backup, Staging: swarm.Staging{Source: source}}
+		c.check(c.leader.recordRestoredSlot(c.Context(), r))
+		return hasSlot(c.Store.View(), "shop/data")
+	}
+	c.want("slot after a dump", leavesSlot("live/data", "dump"), false)
+	c.want("slot after files that never had a window", leavesSlot("other/data", "files"), false)
+	c.want("slot after files", leavesSlot("live/data", "files"), true)
+	c.await("the record to go", func() bool { return len(c.Store.View().WindowsOf("shop/data")) == 0 })
+	c.want("where the slot was dropped", c.targetsOf("sh"), "t1@n1")
 }
 
 func testWindowWithoutTarget(c *windowCluster) {
