@@ -42,10 +42,10 @@ pipe() {
 # await FUNCTION: waits until the function succeeds. On an empty volume, the image's entrypoint first
 # runs a temporary server, which must not be mistaken for the real one.
 await() {
-	seconds=0
+	attempts=0
 	until ! bitnami_setup && "$1"; do
-		[ $((seconds += 1)) -lt 600 ] || fail "the $0 server did not accept connections within 10 minutes; check the service's logs"
-		sleep 1
+		[ $((attempts += 1)) -lt 620 ] || fail "the $0 server did not accept connections within 10 minutes; check the service's logs"
+		if [ $attempts -le 20 ]; then nap; else sleep 1; fi # on existing data, most servers start within a second
 	done
 }
 
