@@ -26,7 +26,7 @@ const (
 type finalError struct{ error }
 
 // retryFor calls try until it returns nil or a finalError. After the timeout, it returns the last
-// error.
+// error. A restore is a series of short waits, so it pauses for about a tenth of the time that it has waited.
 func retryFor(ctx context.Context, timeout time.Duration, try func() error) error {
 	for began := time.Now(); ; {
 		err := try()
@@ -36,7 +36,8 @@ func retryFor(ctx context.Context, timeout time.Duration, try func() error) erro
 		if err == nil || time.Since(began) > timeout {
 			return err
 		}
-		if sleep.For(ctx, taskPollInterval) != nil {
+		pause := min(max(time.Since(began), taskPollInterval)/10, taskPollInterval)
+		if sleep.For(ctx, pause) != nil {
 			return context.Cause(ctx)
 		}
 	}

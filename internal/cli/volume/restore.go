@@ -282,7 +282,11 @@ func awaitRestore(ctx context.Context, a *cli.App, client *cli.Client, restore s
 			shown = step
 			fmt.Fprintln(a.Stderr, step)
 		}
-		if err := sleep.For(ctx, 500*time.Millisecond); err != nil {
+		interval := 500 * time.Millisecond
+		if restore.Phase == "starting" { // the last phase
+			interval = 100 * time.Millisecond
+		}
+		if err := sleep.For(ctx, interval); err != nil {
 			return restore, err
 		}
 		var restores []status.Restore
