@@ -46,6 +46,8 @@ type bank struct {
 	transfers []transfer
 	newest    time.Time // instance
 	contents  []content
+	opens     []recovered
+	inherited map[time.Time]map[int]bool // by instance: the transfers that it had when the first client connected
 }
 
 func (b *bank) acknowledge(t transfer) {
@@ -117,6 +119,30 @@ func (d *dataRun) dial(ctx context.Context, n *node) (*pgconn.PgConn, error) {
 	return d.connect(ctx, n, "postgres", "postgres")
 }
 
+// dialClient connects, and notes which transfers the server has inherited from the ones before it.
+func (d *dataRun) dialClient(ctx context.Context, n *node) (*pgconn.PgConn, error) {
+	conn, err := d.dial(ctx, n)
+	if err != nil {
+		return nil, err
+	}
+	tables, err := query(ctx, conn, instanceQuery+"; SELECT id FROM transfer")
+	if err != nil {
+		conn.Close(ctx)
+		return nil, err
+	}
+	ids := map[int]bool{}
+	for _, row := range tables[1] {
+		id, _ := strconv.Atoi(row[0]) // the column is an int
+		ids[id] = true
+	}
+	d.bank.mu.Lock()
+	defer d.bank.mu.Unlock()
+	if instance := instanceOf(tables[0]); d.bank.inherited[instance] == nil {
+		d.bank.inherited[instance] = ids
+	}
+	return conn, nil
+}
+
 // query runs statements in one transaction, and returns the rows of each.
 func query(ctx context.Context, conn *pgconn.PgConn, sql string) (tables [][][]string, err error) {
 	results, err := conn.Exec(ctx, sql).ReadAll()
@@ -177,7 +203,7 @@ func (d *dataRun) transferThrough(ctx context.Context, n *node, seed uint64) {
 		}
 		if conn == nil {
 			holder = d.databaseNode()
-			conn, err = d.dial(attempt, n)
+			conn, err = d.dialClient(attempt, n)
 		}
 		if err == nil {
 			if err = d.transfer(attempt, conn, n, random); err != nil {

@@ -74,6 +74,38 @@ func TestBooksInADumpMustBalance(t *testing.T) {
 	}
 }
 
+func TestARecoveryMustGiveExactlyTheTransfersOfItsLineage(t *testing.T) {
+	// The second server inherited transfer 1, but a failover lost transfer 2.
+	first, successor := second(0), second(5)
+	transfers := []transfer{
+		{id: 1, sent: second(1), acked: second(2), instance: first},
+		{id: 2, sent: second(3), acked: second(4), instance: first},
+		{id: 3, sent: second(7), acked: second(8), instance: successor},
+		{id: 4, sent: second(9), acked: second(11), instance: successor},
+		{id: 5, sent: second(12), acked: second(13), instance: successor},
+	}
+	inherited := map[time.Time]map[int]bool{successor: {1: true}}
+	for name, test := range map[string]struct {
+		ids []int
+		ok  bool
+	}{
+		"exact":                       {[]int{1, 3}, true},
+		"with the transfer in flight": {[]int{1, 3, 4}, true},
+		"without an inherited one":    {[]int{3}, false},
+		"with one of another lineage": {[]int{1, 2, 3}, false},
+		"too early":                   {[]int{1}, false},
+		"too late":                    {[]int{1, 3, 4, 5}, false},
+	} {
+		r := recovered{point{window{ID: "window", From: second(6)}, second(10)}, map[int]bool{}}
+		for _, id := range test.ids {
+			r.ids[id] = true
+		}
+		if judged, err := judgePoint(transfers, inherited, r); !judged || (err == nil) != test.ok {
+			t.Errorf("%s: got %t and %v, want ok = %t", name, judged, err, test.ok)
+		}
+	}
+}
+
 func TestOnlyANewerBackupReplacesTheLastGoodOne(t *testing.T) {
 	good := []backupRecord{{ID: "1"}, {ID: "2"}, {ID: "3"}}
 	good[1].Offsite.Uploaded = second(0)
@@ -103,7 +135,7 @@ func TestDataSchedulesAreDeterministicAndCoverEveryKind(t *testing.T) {
 			seen[e.kind] = true
 		}
 	}
-	for _, k := range slices.Concat(dataOperations, dataFaults, nodeLosses) {
+	for _, k := range slices.Concat(dataOperations, pointOperations, dataFaults, nodeLosses) {
 		if !seen[k] {
 			t.Errorf("no seed has %s", k)
 		}

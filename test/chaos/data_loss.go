@@ -51,7 +51,7 @@ func (b backupRecord) uploaded() bool { return !b.Offsite.Uploaded.IsZero() }
 
 type restoreRecord struct {
 	ID, Backup, Phase string
-	Since, At         time.Time
+	Began, Since, At  time.Time
 	Drill             bool
 }
 
@@ -133,6 +133,7 @@ type claims struct {
 	failovers map[int64]loss           // by time
 	backups   map[string]backupRecord  // successful ones, by ID
 	restores  map[string]restoreRecord // successful ones, by ID
+	windows   map[string]window        // as they were when they became usable, by ID
 }
 
 func (c *claims) add(v *volumeView) {
@@ -140,6 +141,12 @@ func (c *claims) add(v *volumeView) {
 	defer c.mu.Unlock()
 	if c.backups == nil {
 		c.failovers, c.backups, c.restores = map[int64]loss{}, map[string]backupRecord{}, map[string]restoreRecord{}
+		c.windows = map[string]window{}
+	}
+	for _, w := range v.windows {
+		if _, known := c.windows[w.ID]; !known && !w.From.IsZero() {
+			c.windows[w.ID] = w
+		}
 	}
 	if !slices.ContainsFunc(c.synced, v.Standby.Taken.Equal) {
 		c.synced = append(c.synced, v.Standby.Taken)
@@ -161,6 +168,13 @@ func (c *claims) add(v *volumeView) {
 			c.restores[r.ID] = r
 		}
 	}
+}
+
+// restoredBetween reports whether a successful restore was in progress during a period.
+func (c *claims) restoredBetween(from, until time.Time) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(c.restores)), func(r restoreRecord) bool {
+		return r.Since.After(from) && r.Began.Before(until)
+	})
 }
 
 func (c *claims) goodBackups() []backupRecord {

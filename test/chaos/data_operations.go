@@ -50,22 +50,22 @@ func (d *dataRun) do(ctx context.Context, e event) error {
 	case opSync:
 		try("", "sync", volume)
 	case opSwitchover:
-		d.replaceIfSafe(ctx, "failover")
+		retryVolumeOp(ctx, func() bool { return d.replaceIfSafe(ctx, "failover", volume) })
 	case opRestore:
-		d.replaceIfSafe(ctx, "restore")
+		retryVolumeOp(ctx, func() bool { return d.replaceIfSafe(ctx, "restore", volume) })
+	case opRestoreAt:
+		d.atRandomPoint(ctx, func(p point) bool { return d.replaceIfSafe(ctx, "restore", p.args()...) })
+	case opOpenAt:
+		d.atRandomPoint(ctx, func(p point) bool { return d.openPoint(ctx, p) == nil })
 	}
 	return nil
 }
 
 // replaceIfSafe runs `volume restore` or `volume failover`. Like a careful operator, it does not
 // start a second database while the node of one that holds no lease may be unreachable.
-func (d *dataRun) replaceIfSafe(ctx context.Context, verb string) {
-	retryVolumeOp(ctx, func() bool {
-		if !d.Automatic && !d.manager().status(ctx).allNodesReady() {
-			return false
-		}
-		return d.command(ctx, "volume", verb, volume)
-	})
+func (d *dataRun) replaceIfSafe(ctx context.Context, verb string, args ...string) bool {
+	safe := d.Automatic || d.manager().status(ctx).allNodesReady()
+	return safe && d.command(ctx, append([]string{"volume", verb}, args...)...)
 }
 
 // databaseNode returns the node that holds the volume according to the managers.

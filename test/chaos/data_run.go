@@ -71,6 +71,7 @@ type dataRun struct {
 // runDataSeed is runSeed for the data scenario.
 func (s *suite) runDataSeed(ctx context.Context, seed uint64, nodes int, live io.Writer) (result *timeline, logs string) {
 	d := &dataRun{run: &run{timeline: newTimeline(live), recovery: s.recovery}, dataSchedule: newDataSchedule(seed, nodes, s.duration, s.without)}
+	d.bank.inherited = map[time.Time]map[int]bool{}
 	return d.execute(ctx, s, seed, nodes, func() error {
 		if err := errors.Join(d.cluster.PushSoftware(ctx, "postgres"), d.formCluster(ctx, s)); err != nil {
 			return err
@@ -165,6 +166,7 @@ func (d *dataRun) play(ctx context.Context, sabotage func(context.Context, *data
 // any recovery window that all have data from after since.
 func (d *dataRun) settle(ctx context.Context, since time.Time) bool {
 	var lastBackup time.Time
+	var logPosition string
 	err := d.await(ctx, 2*d.recovery, func() error {
 		view := d.view.Load()
 		switch {
@@ -185,8 +187,8 @@ func (d *dataRun) settle(ctx context.Context, since time.Time) bool {
 			return errors.New("no new backup has reached the bucket")
 		case !view.Standby.Usable || view.Standby.Taken.Before(since):
 			return fmt.Errorf("the standby copy is not up to date: %+v", view.Standby)
-		case !d.Files && !slices.ContainsFunc(view.windows, func(w window) bool { return w.growsSince(since) }):
-			return fmt.Errorf("no recovery window is up to date: %+v", view.windows)
+		case !d.Files:
+			return d.checkWindow(ctx, since, &logPosition)
 		}
 		return nil
 	})
@@ -204,6 +206,7 @@ func (d *dataRun) judge() {
 	if !d.sawWriter.Load() {
 		d.failf(checkHarness, "the scan for writers never found the database")
 	}
+	d.judgePoints()
 	losses := d.claims.losses()
 	lost := map[int]bool{}
 	for _, seen := range d.bank.contents {

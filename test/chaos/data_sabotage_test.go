@@ -42,7 +42,7 @@ func TestDataChecksDetectSabotage(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			o.without = slices.Concat(dataOperations, dataFaults, nodeLosses)
+			o.without = slices.Concat(dataOperations, pointOperations, dataFaults, nodeLosses)
 			o.sabotage = func(ctx context.Context, d *dataRun) {
 				if err := test.sabotage(ctx, d); err != nil {
 					t.Errorf("sabotage: %v", err)

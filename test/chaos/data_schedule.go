@@ -12,6 +12,8 @@ const (
 	opSync       kind = "sync"
 	opSwitchover kind = "switchover"
 	opDrill      kind = "drill"
+	opRestoreAt  kind = "restore-at"
+	opOpenAt     kind = "open-at"
 
 	faultS3 kind = "s3-outage"
 
@@ -23,9 +25,10 @@ const (
 )
 
 var (
-	dataOperations = []kind{opBackup, opBackup, opRestore, opRestore, opMove, opDrain, opSync, opSwitchover, opDrill, opDatabaseRelease}
-	dataFaults     = []kind{faultS3, faultS3, faultS3, faultReboot, faultRebootAll, faultKill, faultPause, faultPartition, faultCutLink, faultFullDisk, faultClockJump}
-	nodeLosses     = []kind{lossPower, lossNetwork, lossDaemon, lossAttention}
+	dataOperations  = []kind{opBackup, opBackup, opRestore, opRestore, opMove, opDrain, opSync, opSwitchover, opDrill, opDatabaseRelease}
+	pointOperations = []kind{opRestoreAt, opRestoreAt, opOpenAt}
+	dataFaults      = []kind{faultS3, faultS3, faultS3, faultReboot, faultRebootAll, faultKill, faultPause, faultPartition, faultCutLink, faultFullDisk, faultClockJump}
+	nodeLosses      = []kind{lossPower, lossNetwork, lossDaemon, lossAttention}
 )
 
 const (
@@ -47,7 +50,8 @@ type dataSchedule struct {
 }
 
 // newDataSchedule generates a schedule with one loss of the database's node among short faults and
-// operations. Two thirds of the faults start shortly after an operation or that loss.
+// operations. Two thirds of the faults start shortly after an operation or that loss. With continuous
+// backups, one more operation goes to a point in time, in half of the seeds shortly before another event.
 func newDataSchedule(seed uint64, nodes int, length time.Duration, without []kind) dataSchedule {
 	random := rand.New(rand.NewPCG(seed, 1<<32|uint64(nodes)))
 	upTo := func(limit time.Duration) time.Duration {
@@ -80,6 +84,13 @@ func newDataSchedule(seed uint64, nodes int, length time.Duration, without []kin
 			at = s.events[random.IntN(1+count)].at + upTo(overlapWindow)
 		}
 		s.events = append(s.events, draw(dataFaults, at))
+	}
+	if !s.Files { // the others have no continuous backups
+		at := upTo(length)
+		if other := s.events[random.IntN(len(s.events))]; random.IntN(2) == 0 {
+			at = max(other.at-upTo(overlapWindow), 0)
+		}
+		s.events = append(s.events, draw(pointOperations, at))
 	}
 	slices.SortStableFunc(s.events, func(a, b event) int { return cmp.Compare(a.at, b.at) })
 	s.events = slices.DeleteFunc(s.events, func(e event) bool { return slices.Contains(without, e.kind) })

@@ -111,7 +111,7 @@ func parseOptions(args []string, usage io.Writer) (options, error) {
 	flags.Func("recovery", "`time` allowed for the cluster to recover (default 1m)", durationFlag(&o.recovery))
 	flags.Func("without", "comma-separated `kinds` of operations and faults to skip", func(list string) error {
 		for name := range strings.SplitSeq(list, ",") {
-			all := slices.Concat(operations, faults, dataOperations, dataFaults, nodeLosses, buildOperations, buildFaults, postgresSteps)
+			all := slices.Concat(operations, faults, dataOperations, pointOperations, dataFaults, nodeLosses, buildOperations, buildFaults, postgresSteps)
 			if all = slices.Compact(slices.Sorted(slices.Values(all))); !slices.Contains(all, kind(name)) {
 				return fmt.Errorf("kinds must be among %v", all)
 			}

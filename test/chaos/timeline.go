@@ -18,6 +18,7 @@ const (
 	checkWriters    check = "two-writers"
 	checkSplitBrain check = "split-brain"
 	checkCorrupt    check = "corrupt-copy"
+	checkPoint      check = "wrong-point"
 	checkBackups    check = "last-backup-deleted"
 	checkStatus     check = "healthy-but-not-serving"
 	checkCause      check = "unexplained-outage"
