@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"crypto/tls"
 	"io"
 	"net"
 )
@@ -13,6 +14,20 @@ func (c *Cluster) Forward(server string) (address string, stop func(), err error
 		return "", nil, err
 	}
 	go Relay(listener, server)
+	return listener.Addr().String(), func() { _ = listener.Close() }, nil
+}
+
+// ForwardTLS is Forward with TLS in front of the server. The hosts' daemons trust its certificate.
+func (c *Cluster) ForwardTLS(server string) (address string, stop func(), err error) {
+	certificate, err := tls.LoadX509KeyPair(c.ca, c.ca)
+	if err != nil {
+		return "", nil, err
+	}
+	listener, err := c.wires.listen(net.JoinHostPort(switchHost, "0"))
+	if err != nil {
+		return "", nil, err
+	}
+	go Relay(tls.NewListener(listener, &tls.Config{Certificates: []tls.Certificate{certificate}}), server)
 	return listener.Addr().String(), func() { _ = listener.Close() }, nil
 }
 

@@ -24,36 +24,49 @@ type bucket struct {
 	address string // as the hosts reach it
 }
 
+// withBucket gives a site a backup target on a new S3 server, and then measures. The scheme is http or https.
+func (b *bench) withBucket(scheme string, measure func(context.Context, *site, bucket) error) func(context.Context, *site) error {
+	return func(ctx context.Context, s *site) error {
+		dir, err := os.MkdirTemp(b.lab.Dir, "s3-")
+		if err != nil {
+			return err
+		}
+		defer os.RemoveAll(dir)
+		server, err := seaweed.Start(ctx, seaweed.Config{Dir: dir})
+		if err != nil {
+			return err
+		}
+		defer server.Stop()
+		forward := s.Forward
+		if scheme == "https" {
+			forward = s.ForwardTLS
+		}
+		address, stop, err := forward(strings.TrimPrefix(server.Endpoint, "http://"))
+		if err != nil {
+			return err
+		}
+		defer stop()
+		credentials := filepath.Join(dir, "credentials")
+		if err := os.WriteFile(credentials, []byte(strings.Join(server.Env(), "\n")+"\n"), 0o600); err != nil {
+			return err
+		}
+		_, err = s.run(ctx, "backup-target", "add", "bench", "s3://"+seaweed.Bucket+"/bench",
+			"--endpoint", scheme+"://"+address, "--credentials-file", credentials)
+		if err != nil {
+			return err
+		}
+		return measure(ctx, s, bucket{server, address})
+	}
+}
+
 // backups compares file backups with a pipeline of standard tools that uploads to the same server.
-func (b *bench) backups(ctx context.Context, s *site) error {
-	dir, err := os.MkdirTemp(b.lab.Dir, "s3-")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(dir)
-	server, err := seaweed.Start(ctx, seaweed.Config{Dir: dir})
-	if err != nil {
-		return err
-	}
-	defer server.Stop()
-	address, stop, err := s.Forward(strings.TrimPrefix(server.Endpoint, "http://"))
-	if err != nil {
-		return err
-	}
-	defer stop()
-	credentials := filepath.Join(dir, "credentials")
-	if err := os.WriteFile(credentials, []byte(strings.Join(server.Env(), "\n")+"\n"), 0o600); err != nil {
-		return err
-	}
-	_, err = s.run(ctx, "backup-target", "add", "bench", "s3://"+seaweed.Bucket+"/bench", "--endpoint", "http://"+address, "--credentials-file", credentials)
+func (b *bench) backups(ctx context.Context, s *site, to bucket) error {
+	err := s.deployIdle(ctx, `{backup: {schedule: "0 0 1 1 *"}}`)
 	if err == nil {
-		err = s.deployIdle(ctx, `{backup: {schedule: "0 0 1 1 *"}}`)
-	}
-	if err == nil {
-		err = b.backupsAt(ctx, s, bucket{server, address}, 0, b.size*megabyte, b.rounds)
+		err = b.backupsAt(ctx, s, to, 0, b.size*megabyte, b.rounds)
 	}
 	if err == nil { // once, because the server does not free deleted objects at once
-		err = b.backupsAt(ctx, s, bucket{server, address}, b.size*megabyte, 10*b.size*megabyte, 1)
+		err = b.backupsAt(ctx, s, to, b.size*megabyte, 10*b.size*megabyte, 1)
 	}
 	return err
 }

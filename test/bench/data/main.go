@@ -1,5 +1,6 @@
 // Command benchdata measures backups, standby copies and volume moves through real daemons, and
-// prints a table in Markdown. Backups are paired with a shell pipeline and syncs with rsync.
+// prints a table in Markdown. Backups are paired with a shell pipeline, syncs with rsync, and
+// continuous backups with pg_receivewal and pgBackRest.
 //
 // It checks that the copies are correct, but judges no figure. It needs root and the programs that
 // `make setup-data` installs. Its temporary directory must be on a disk, not in memory.
@@ -34,7 +35,7 @@ func main() {
 	var o options
 	flag.IntVar(&o.rounds, "rounds", 3, "number of measurements per comparison")
 	flag.Int64Var(&o.size, "size", 1024, "megabytes in a volume; moves use 5 times and the large backup 10 times as much")
-	flag.StringVar(&o.only, "only", "backup,sync,pause,move", "comma-separated benchmarks to run")
+	flag.StringVar(&o.only, "only", "backup,sync,pause,move", "comma-separated benchmarks to run; continuous backups have commit, recover and idle")
 	flag.StringVar(&o.binary, "binary", "", "absolute path of the gitswarm binary to measure (default: build it)")
 	flag.Parse()
 
@@ -62,11 +63,14 @@ func run(ctx context.Context, out io.Writer, o options) (err error) {
 		name, fileSystem string // of the workers; empty for that of the temporary directory
 		measure          func(context.Context, *site) error
 	}{
-		{"backup", "", b.backups},
+		{"backup", "", b.withBucket("http", b.backups)},
 		{"sync", "", b.syncs},
 		{"pause", "xfs", b.pauses},
 		{"pause", "ext4", b.pauses},
 		{"move", "", b.moves},
+		{"commit", "", b.withBucket("https", b.commits)},
+		{"recover", "", b.withBucket("https", b.recoveries)},
+		{"idle", "", b.withBucket("https", b.idleUploads)},
 	} {
 		if !slices.Contains(strings.Split(o.only, ","), part.name) {
 			continue

@@ -16,3 +16,11 @@ func TestTheCopiesOfASmallBenchmarkAreCorrect(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+func TestTheRecoveriesOfASmallBenchmarkAreCorrect(t *testing.T) {
+	privileges.Require(t, privileges.Containers)
+	privileges.Require(t, privileges.Programs("pgbackrest", "pgbench"))
+	if err := run(t.Context(), t.Output(), options{rounds: 1, size: 32, only: "commit,recover"}); err != nil {
+		t.Fatal(err)
+	}
+}

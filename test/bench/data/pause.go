@@ -34,7 +34,7 @@ func (b *bench) pauses(ctx context.Context, s *site) error {
 		err = s.deploy(ctx, fmt.Sprintf(postgresKeys, s.Registry), "{standby: {interval: 24h, max_pause: 1m}}")
 	}
 	if err == nil {
-		_, err = s.exec(ctx, fmt.Sprintf("pgbench --initialize --quiet --scale %d; psql -c checkpoint", max(b.size/megabytesPerScale, 1)))
+		_, err = s.exec(ctx, b.fill())
 	}
 	if err == nil {
 		err = s.sync(ctx)

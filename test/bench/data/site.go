@@ -33,6 +33,8 @@ type site struct {
 	fileSystem string
 	manager    *lab.Host
 	from, to   *lab.Host // the worker with the volume, and the other
+	repo       *lab.Repo // nil until the first deployment
+	continuous bool      // see setContinuous
 }
 
 func (b *bench) onNewSite(ctx context.Context, fileSystem string, measure func(context.Context, *site) error) (err error) {
@@ -79,18 +81,20 @@ func (s *site) exec(ctx context.Context, line string) (string, error) {
 	return s.run(ctx, "exec", service, "--", "sh", "-ec", line)
 }
 
-// deploy starts the service, given its own keys and its x-gitswarm mapping.
-func (s *site) deploy(ctx context.Context, keys, extension string) error {
-	repo, url, err := s.NewRepo("stacks")
-	if err != nil {
+// deploy starts or updates the service, given its own keys and its x-gitswarm mapping.
+func (s *site) deploy(ctx context.Context, keys, extension string) (err error) {
+	var newSource string
+	if s.repo == nil {
+		if s.repo, newSource, err = s.NewRepo("stacks"); err != nil {
+			return err
+		}
+	}
+	if err := s.repo.Write(map[string]string{"bench/compose.yaml": fmt.Sprintf(composeFile, keys, extension)}); err != nil {
 		return err
 	}
-	if err := repo.Write(map[string]string{"bench/compose.yaml": fmt.Sprintf(composeFile, keys, extension)}); err != nil {
-		return err
-	}
-	commit, err := repo.Push("add the stack")
-	if err == nil {
-		_, err = s.run(ctx, "source", "add", "--repo", url, "--branch", "main", "--yes")
+	commit, err := s.repo.Push("deploy the stack")
+	if err == nil && newSource != "" {
+		_, err = s.run(ctx, "source", "add", "--repo", newSource, "--branch", "main", "--poll", "5s", "--yes")
 	}
 	if err == nil {
 		_, err = s.run(ctx, "status", "--wait", "--revision", commit, "--timeout", stepTimeout.String())
