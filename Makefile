@@ -533,7 +533,8 @@ bin/peers/traefik: test/bench/router/traefik/go.mod
 	go -C $(<D) build -o $(CURDIR)/$@ github.com/traefik/traefik/v3/cmd/traefik
 
 .PHONY: bench-data
-bench-data: setup-data ## backups paired with tar, zstd and age, standby syncs paired with rsync, pauses and moves (needs root and 40 GB of disk; DATA_MB=1024)
+bench-data: setup-data ## backups paired with tar, zstd and age, standby syncs paired with rsync, pauses and moves (needs root and 40 GB of disk; DATA_MB=1024; ONLY=commit,recover,idle for continuous backups)
+	@$(if $(findstring recover,$(ONLY)),scripts/setup --databases)
 	go run ./test/bench/data -size $(DATA_MB) -rounds $(DATA_ROUNDS) $(if $(ONLY),-only $(ONLY))
 
 .PHONY: bench-kv
