@@ -135,10 +135,11 @@ func (s *site) measureRate(ctx context.Context, continuous bool, load string, ra
 
 // idleUploads measures what a database without clients adds to the bucket, for a minute per round.
 func (b *bench) idleUploads(ctx context.Context, s *site, to bucket) error {
-	const afterLastWrite = 20 * time.Second // PostgreSQL logs its running transactions up to 15 s later
+	// Autovacuum tidies up within a minute of the last write, and the running transactions are logged 15 s later.
+	const afterLastWrite = 80 * time.Second
 	err := b.deployDatabase(ctx, s)
 	if err == nil {
-		_, err = s.exec(ctx, "psql -c 'vacuum analyze'") // or autovacuum would
+		_, err = s.exec(ctx, "psql -c analyze -c vacuum")
 	}
 	if err == nil {
 		err = s.setContinuous(ctx, true)
