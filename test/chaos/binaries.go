@@ -33,6 +33,8 @@ func (s *suite) stageBinaries(ctx context.Context) error {
 	s.kv = strings.Contains(string(settings), "--kv-write-rate")
 	plan, _ := exec.CommandContext(ctx, first, "plan", "--help").Output()
 	s.quorum = strings.Contains(string(plan), "--without") // released together with quorum groups
+	restore, _ := exec.CommandContext(ctx, first, "volume", "restore", "--help").Output()
+	s.continuous = strings.Contains(string(restore), "--before")
 	_, err := os.Stat(filepath.Join(filepath.Dir(first), "gitswarm-builder"))
 	s.builds = err == nil || s.binary == ""
 	if slices.ContainsFunc(s.plan(), func(j job) bool { return j.scenario == buildScenario }) {

@@ -85,7 +85,7 @@ func (v *volumeView) nodeDown(name string) bool {
 func (d *dataRun) watchClaims(ctx context.Context) {
 	for sleep.For(ctx, 2*pollInterval) == nil {
 		n := d.manager()
-		view, err := readVolume(ctx, n)
+		view, err := d.readVolume(ctx, n)
 		if err != nil {
 			d.skipManager(n)
 			continue
@@ -97,7 +97,7 @@ func (d *dataRun) watchClaims(ctx context.Context) {
 	}
 }
 
-func readVolume(ctx context.Context, n *node) (*volumeView, error) {
+func (d *dataRun) readVolume(ctx context.Context, n *node) (*volumeView, error) {
 	at := time.Now()
 	var page statusPage
 	if err := n.get(ctx, "/v1/status", &page); err != nil || !page.current() {
@@ -114,7 +114,11 @@ func readVolume(ctx context.Context, n *node) (*volumeView, error) {
 	view := &views[i]
 	view.at, view.status = at, page
 	var listed []backupRecord
-	err := errors.Join(n.get(ctx, "/v1/volumes/backups", &listed), n.get(ctx, "/v1/volumes/restores", &view.restores))
+	path := "/v1/volumes/backups"
+	if d.Continuous {
+		path += "?windows=true"
+	}
+	err := errors.Join(n.get(ctx, path, &listed), n.get(ctx, "/v1/volumes/restores", &view.restores))
 	for _, b := range listed {
 		if b.Window != nil {
 			view.windows = append(view.windows, *b.Window)

@@ -62,7 +62,7 @@ func (d *dataRun) randomPoint(windows ...window) (point, bool) {
 // atRandomPoint tries an operation with random points until it succeeds or ctx is done. Unlike other operations,
 // it outlasts the loss of a node, because a run has only one.
 func (d *dataRun) atRandomPoint(ctx context.Context, operation func(point) bool) {
-	for {
+	for d.Continuous {
 		if p, ok := d.randomPoint(d.listWindows(ctx)...); ok && operation(p) || sleep.For(ctx, retryInterval) != nil {
 			return
 		}
@@ -146,6 +146,8 @@ func (d *dataRun) judgePoints() {
 			d.failf(checkPoint, "%s: %v", r.point, err)
 		case judged:
 			d.count(what, 1)
+		default:
+			d.count("points in time before their window's first transfer", 1)
 		}
 	}
 	for _, r := range d.bank.opens {
@@ -156,10 +158,15 @@ func (d *dataRun) judgePoints() {
 		if r.At.IsZero() || next < 0 || d.claims.restoredBetween(r.Since, d.bank.transfers[next].acked) {
 			continue
 		}
+		w, listed := d.claims.windows[r.Backup]
+		if !listed {
+			d.failf(checkHarness, "restore %s read %s, which no poll has listed", r.ID, r.Backup)
+			continue
+		}
 		// A server that started during the restore may have added to the restored data.
 		earlier := slices.DeleteFunc(slices.Clone(d.bank.transfers), func(t transfer) bool { return t.instance.After(r.Began) })
 		ids := d.bank.inherited[d.bank.transfers[next].instance]
-		judge("exact restores to a point in time", recovered{point{d.claims.windows[r.Backup], r.At}, ids}, earlier)
+		judge("exact restores to a point in time", recovered{point{w, r.At}, ids}, earlier)
 	}
 }
 
@@ -169,7 +176,7 @@ func (d *dataRun) judgePoints() {
 func judgePoint(transfers []transfer, inherited map[time.Time]map[int]bool, r recovered) (judged bool, err error) {
 	var server time.Time
 	for _, t := range transfers {
-		if r.ID != "" && t.sent.After(r.From) && t.acked.Before(r.at) {
+		if t.sent.After(r.From) && t.acked.Before(r.at) {
 			server = t.instance
 		}
 	}

@@ -44,7 +44,7 @@ var bankFile = template.Must(template.New("").Parse(`services:
     healthcheck: {test: [CMD, pg_isready, -h, 127.0.0.1], interval: 10s, timeout: 10s, retries: 3, start_period: 2m, start_interval: 1s}
     deploy: {update_config: {monitor: 1s}, rollback_config: {monitor: 1s}}
     x-gitswarm:
-      backup: { {{- if not .Files}}type: postgres, schedule: "* * * * *", continuous: true, {{end}}keep: {{.Keep}}}
+      backup: { {{- if not .Files}}type: postgres, schedule: "* * * * *", {{end}}keep: {{.Keep}}{{if .Continuous}}, continuous: true{{end}}}
       standby: {interval: 8s}
 {{- if .Automatic}}
       failover: {max_data_loss: ` + maxDataLoss.String() + `}
@@ -71,6 +71,7 @@ type dataRun struct {
 // runDataSeed is runSeed for the data scenario.
 func (s *suite) runDataSeed(ctx context.Context, seed uint64, nodes int, live io.Writer) (result *timeline, logs string) {
 	d := &dataRun{run: &run{timeline: newTimeline(live), recovery: s.recovery}, dataSchedule: newDataSchedule(seed, nodes, s.duration, s.without)}
+	d.Continuous = d.Continuous && s.continuous
 	d.bank.inherited = map[time.Time]map[int]bool{}
 	return d.execute(ctx, s, seed, nodes, func() error {
 		if err := errors.Join(d.cluster.PushSoftware(ctx, "postgres"), d.formCluster(ctx, s)); err != nil {
@@ -187,7 +188,7 @@ func (d *dataRun) settle(ctx context.Context, since time.Time) bool {
 			return errors.New("no new backup has reached the bucket")
 		case !view.Standby.Usable || view.Standby.Taken.Before(since):
 			return fmt.Errorf("the standby copy is not up to date: %+v", view.Standby)
-		case !d.Files:
+		case d.Continuous:
 			return d.checkWindow(ctx, since, &logPosition)
 		}
 		return nil

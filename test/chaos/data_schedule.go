@@ -43,10 +43,11 @@ const (
 
 // A dataSchedule holds the settings and events of one seed of the data scenario.
 type dataSchedule struct {
-	Automatic bool // failover is automatic
-	Files     bool // backups are archives of the files, not dumps
-	Keep      int
-	events    []event
+	Automatic  bool // failover is automatic
+	Files      bool // backups are archives of the files, not dumps
+	Continuous bool // there are continuous backups too
+	Keep       int
+	events     []event
 }
 
 // newDataSchedule generates a schedule with one loss of the database's node among short faults and
@@ -85,7 +86,7 @@ func newDataSchedule(seed uint64, nodes int, length time.Duration, without []kin
 		}
 		s.events = append(s.events, draw(dataFaults, at))
 	}
-	if !s.Files { // the others have no continuous backups
+	if s.Continuous = !s.Files; s.Continuous {
 		at := upTo(length)
 		if other := s.events[random.IntN(len(s.events))]; random.IntN(2) == 0 {
 			at = max(other.at-upTo(overlapWindow), 0)

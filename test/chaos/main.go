@@ -67,9 +67,10 @@ type options struct {
 // A suite holds what the runs of all seeds share.
 type suite struct {
 	options
-	lab                                                     *lab.Lab
-	s3                                                      *seaweed.Server
-	routes, backups, failover, floating, builds, kv, quorum bool // whether the initial binary supports these features
+	lab *lab.Lab
+	s3  *seaweed.Server
+
+	routes, backups, failover, continuous, floating, builds, kv, quorum bool // whether the initial binary supports these features
 }
 
 func main() {
