@@ -22,10 +22,8 @@ var restoreAdvice = regexp.MustCompile(`volume restore guests/data --before [\w-
 func (s *story) undoMigration(ctx context.Context) error {
 	s.Say("act 6: on the new site, a migration drops the table and fails")
 	host := s.site[0]
-	_, gitErr := s.Cluster.BlockGit(false)
-	_, registryErr := s.Cluster.BlockRegistry(false)
 	_, err := s.awaitWindow(ctx)
-	if err := errors.Join(err, gitErr, registryErr); err != nil {
+	if err := errors.Join(err, s.unblock()); err != nil {
 		return err
 	}
 	expected := s.load.acknowledged()[:1]

@@ -85,11 +85,12 @@ func (s *story) loseSite(ctx context.Context) error {
 		err = errors.Join(err, h.Crash())
 	}
 	s.load.stop()
-	_, gitErr := s.Cluster.BlockGit(true)
-	_, registryErr := s.Cluster.BlockRegistry(true)
+	unblockGit, gitErr := s.Cluster.BlockGit(true)
+	unblockRegistry, registryErr := s.Cluster.BlockRegistry(true)
 	if err := errors.Join(err, gitErr, registryErr); err != nil {
 		return err
 	}
+	s.unblock = func() error { return errors.Join(unblockGit(), unblockRegistry()) }
 	s.Mark("n1, n2, n3, the git server and the registry are down; only the bucket and its key are left")
 
 	s.site = s.Cluster.Hosts[narrator.Machines-1:]

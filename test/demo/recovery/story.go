@@ -79,8 +79,9 @@ type story struct {
 	visitor     visitor
 	certificate []byte // served by the original cluster
 	load        *load
-	lost        []row     // in the failover
-	switched    time.Time // when the database last lost its node
+	lost        []row        // in the failover
+	unblock     func() error // brings back the git server and the registry
+	switched    time.Time    // when the database last lost its node
 }
 
 func (s *story) run(ctx context.Context) (err error) {
