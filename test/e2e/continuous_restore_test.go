@@ -243,7 +243,8 @@ func (w *journalWorld) recoverByHand(major, window string, entries []journalEntr
 		return idsIn(t, string(output))
 	}
 	at := entries[len(entries)/2].Committed
-	expectIDs(t, "the recovery by hand", recoverWith(at.UTC().Format("-c recovery_target_time='2006-01-02 15:04:05.000000+00'")), committedBy(entries, at))
+	target := at.UTC().Format("-c recovery_target_time='2006-01-02 15:04:05.000000+00'")
+	expectIDs(t, "the recovery by hand", recoverWith(target), committedBy(entries, at))
 	want := committedBy(entries, time.Now())
 	all := recoverWith("")
 	expectIDs(t, "the recovery by hand without a time", all[:min(len(all), len(want))], want)
