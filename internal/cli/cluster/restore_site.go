@@ -16,6 +16,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/cli/backuptarget"
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/site/recovery"
 	"github.com/gitswarm/gitswarm/internal/util/bytesize"
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
@@ -186,7 +187,11 @@ func writeChanges(w io.Writer, progress recovery.Progress, shown map[string]reco
 		shown[v.Name()] = v
 		switch v.State {
 		case recovery.Restored:
-			fmt.Fprintf(w, "%s: restored from backup %s, taken %s\n", v.Name(), v.Backup, cli.Ago(time.Now(), v.Taken))
+			source := "backup " + v.Backup + ", taken"
+			if copies.IsWindow(v.Backup) {
+				source = "its continuous backup, as of"
+			}
+			fmt.Fprintf(w, "%s: restored from %s %s\n", v.Name(), source, cli.Ago(time.Now(), v.Taken))
 			fallthrough
 		case recovery.Pending, recovery.Restoring, recovery.Resolved:
 			if v.Detail != "" {
