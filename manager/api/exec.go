@@ -165,7 +165,9 @@ func (s *Server) execTask(ctx context.Context, target string) (swarm.TaskID, err
 	if len(tasks) != 1 || string(tasks[0].ID) != target {
 		replicas, runs := swarm.SplitRuns(tasks)
 		if tasks = replicas; status.RunningTask(replicas) == nil {
-			tasks = restoreTasks(runs, shot.Restores)
+			if tasks, err = restoreTasks(runs, shot.Restores); err != nil {
+				return "", err
+			}
 		}
 	}
 	if services := runningServices(tasks); len(services) > 1 {
@@ -182,13 +184,26 @@ func (s *Server) execTask(ctx context.Context, target string) (swarm.TaskID, err
 	return best.ID, nil
 }
 
-// restoreTasks returns the runs that stand in for their service while its volume is restored.
-func restoreTasks(runs []swarm.Task, restores []swarm.Restore) []swarm.Task {
-	return slices.DeleteFunc(runs, func(task swarm.Task) bool {
-		return !slices.ContainsFunc(restores, func(r swarm.Restore) bool {
-			return r.Key() == task.Run.Restore && !r.Staging.Drill && r.Phase < swarm.RestoreSwitching
-		})
-	})
+// restoreTasks returns the runs that stand in for their service while its volume is restored. Those of an
+// upgrade do not: they have half of the rows or are being dumped, so reads would be wrong and writes lost.
+func restoreTasks(runs []swarm.Task, restores []swarm.Restore) (standIns []swarm.Task, err error) {
+	for _, r := range restores {
+		if r.Staging.Drill || r.Phase >= swarm.RestoreSwitching {
+			continue
+		}
+		for _, task := range runs {
+			switch {
+			case task.Run.Restore != r.Key():
+			case r.Staging.UpgradeTo != "":
+				return nil, Conflict(
+					fmt.Sprintf("%s is stopped while its data is upgraded to PostgreSQL %s", r.Service, r.Staging.UpgradeTo),
+					fmt.Sprintf("run `gitswarm status %s --wait`, and try again", r.Service.Stack()))
+			default:
+				standIns = append(standIns, task)
+			}
+		}
+	}
+	return standIns, nil
 }
 
 // runningServices lists the services whose tasks run, sorted.

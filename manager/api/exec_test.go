@@ -21,3 +21,15 @@ func TestNodeStreamErrorsUseHostnames(t *testing.T) {
 		t.Errorf("got %v, want nil", err)
 	}
 }
+
+func TestExecDoesNotReachTheServersOfAnUpgrade(t *testing.T) {
+	restore := swarm.Restore{Volume: "shop/data", ID: "1", Service: "shop/db", Phase: swarm.RestoreLoading}
+	runs := []swarm.Task{{ID: "job", Run: &swarm.Run{}}, {ID: "staged", Run: &swarm.Run{Restore: restore.Key()}}}
+	if tasks, err := restoreTasks(runs, []swarm.Restore{restore}); err != nil || len(tasks) != 1 || tasks[0].ID != "staged" {
+		t.Errorf("during a restore: got %v, %v, want its task", tasks, err)
+	}
+	restore.Staging.UpgradeTo = "18"
+	if tasks, err := restoreTasks(runs, []swarm.Restore{restore}); err == nil || len(tasks) > 0 {
+		t.Errorf("during an upgrade: got %v, %v, want an error", tasks, err)
+	}
+}
