@@ -141,9 +141,10 @@ type relation struct {
 	ID       string `json:"id"`   // the object IDs of the database and the relation
 	Root     string `json:"root"` // the ID of the table that it belongs to, which may be its own
 	Database string `json:"database"`
-	Name     string `json:"name"` // of Root
-	File     int64  `json:"file"` // relfilenode; 0 for an index
-	Size     int64  `json:"size"` // includes the indexes, so 0 for an index
+	Name     string `json:"name"`   // of Root
+	File     int64  `json:"file"`   // relfilenode; 0 for an index
+	Size     int64  `json:"size"`   // includes the indexes, so 0 for an index
+	System   int64  `json:"system"` // identifies the initdb within which ID and File have a meaning
 }
 
 func listRelations(ctx context.Context, run Runner, task swarm.TaskID, sizes bool) (map[string]relation, error) {
@@ -220,11 +221,18 @@ func (h *lockHistory) add(line string) error {
 
 // effects combines the locks with the relations that exist afterwards, which are nil if they are unknown.
 func (h *lockHistory) effects(after map[string]relation) (effects []TableEffect) {
+	type tableName struct{ database, name string }
+	remaining, system := map[tableName]bool{}, int64(0)
+	for _, r := range after {
+		remaining[tableName{r.Database, r.Name}], system = true, r.System
+	}
 	tables := map[string]TableEffect{}
 	for id, r := range h.relations {
 		e := tables[r.Root]
 		e.Database, e.Name, e.Size = r.Database, r.Name, e.Size+r.Size
-		if current, exists := after[id]; exists {
+		if after != nil && system != r.System { // a major upgrade has given all tables new IDs
+			e.Dropped = !remaining[tableName{r.Database, r.Name}]
+		} else if current, exists := after[id]; exists {
 			e.Rewritten = e.Rewritten || current.File != r.File
 		} else if after != nil && id == r.Root {
 			e.Dropped = true

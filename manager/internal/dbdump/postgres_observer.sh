@@ -7,6 +7,7 @@ list_relations() {
 	export PGCLIENTENCODING=UTF8 PGOPTIONS="$PGOPTIONS -c lock_timeout=1min -c statement_timeout=0"
 	each_database "NOT datistemplate AND has_database_privilege(oid, 'CONNECT')" sql -c "SELECT row_to_json(r) FROM (
 		SELECT d.oid || '/' || c.oid AS id, d.oid || '/' || root::oid AS root, d.datname AS database, root::text AS name,
+			(SELECT system_identifier FROM pg_control_system()) AS system,
 			CASE WHEN i IS NULL THEN c.relfilenode::bigint END AS file,
 			CASE WHEN $1 AND i IS NULL THEN pg_total_relation_size(c.oid) END AS size
 		FROM pg_class c LEFT JOIN pg_index i ON indexrelid = c.oid JOIN pg_class t ON t.oid = coalesce(indrelid, c.oid)
