@@ -37,6 +37,16 @@ func RecoveryWindowOf(w continuous.Window) *RecoveryWindow {
 	}
 }
 
+// WholeSeconds returns the period for display, rounded inwards so that both ends can be restored. A period
+// without a whole second is not rounded. From and Until must be set.
+func (w RecoveryWindow) WholeSeconds() (from, until time.Time) {
+	from, until = w.From.Add(time.Second-1).Truncate(time.Second), w.Until.Truncate(time.Second)
+	if from.After(until) {
+		return *w.From, *w.Until
+	}
+	return from, until
+}
+
 // WindowBackups returns the recovery windows of a volume, or of all volumes, as entries of the list of backups.
 func (s Snapshot) WindowBackups(id swarm.VolumeID) (views []Backup) {
 	windows := s.Windows

@@ -220,9 +220,10 @@ func writeVolumes(a *cli.App, w io.Writer, now time.Time, volumes []status.Prote
 			offsite = cli.Ago(now, volume.Offsite.Taken)
 		}
 		if window := volume.Window; window != nil && window.From != nil && window.Until != nil {
-			const layout = time.DateTime + " MST"
+			const layout = time.DateTime + ".999999 MST"
+			from, until := window.WholeSeconds()
 			periods = append(periods, fmt.Sprintf("%s can be restored to any time between %s and %s\n",
-				volume.Volume, window.From.Local().Format(layout), window.Until.Local().Format(layout)))
+				volume.Volume, from.Local().Format(layout), until.Local().Format(layout)))
 			if volume.Offsite == nil || window.Until.After(volume.Offsite.Taken) {
 				offsite = cli.Ago(now, *window.Until)
 			}

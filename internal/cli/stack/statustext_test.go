@@ -316,3 +316,13 @@ func TestNeverRestoredRefersToTheVolumesOwnBackups(t *testing.T) {
 		t.Errorf("got %q, which is false for a volume that was restored from another one", got)
 	}
 }
+
+func TestStatusShowsOnlyTimesThatCanBeRestored(t *testing.T) {
+	at := time.Date(2027, 1, 8, 12, 0, 0, 0, time.Local)
+	window := &status.RecoveryWindow{From: new(at.Add(300 * time.Millisecond)), Until: new(at.Add(9700 * time.Millisecond))}
+	var out bytes.Buffer
+	writeVolumes(&cli.App{}, &out, at, []status.Protection{{Volume: "shop/data", Window: window}}, true)
+	if got := out.String(); !strings.Contains(got, "between 2027-01-08 12:00:01 ") || !strings.Contains(got, "and 2027-01-08 12:00:09 ") {
+		t.Errorf("got %q, want the period from 12:00:01 to 12:00:09", got)
+	}
+}

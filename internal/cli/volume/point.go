@@ -67,10 +67,7 @@ func describeWindow(w *status.RecoveryWindow, now time.Time) string {
 	if w.From == nil || w.Until == nil {
 		return "continuous, without a usable base backup"
 	}
-	from, until := w.From.Add(time.Second-1).Truncate(time.Second), w.Until.Truncate(time.Second) // both can be restored
-	if from.After(until) {
-		from, until = *w.From, *w.Until
-	}
+	from, until := w.WholeSeconds()
 	return "any time from " + formatMoment(from, now) + " to " + formatMoment(until, now) + cli.Pick(w.Ending == "", "", " (ended: "+w.Ending+")")
 }
 
