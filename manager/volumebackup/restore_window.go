@@ -123,7 +123,8 @@ func (job *restoreJob) readWindow(point control.Point) error {
 		return fmt.Errorf("%s needs PostgreSQL, which service %s does not seem to run; add x-gitswarm: {backup: {type: postgres}} to it",
 			job.from.Describe(), job.Service)
 	case major != "" && major != w.Server.Major:
-		return fmt.Errorf("%s is of PostgreSQL %s, but service %s runs version %s; restore a dump, or use --from in a stack that runs version %[2]s",
+		return fmt.Errorf("%s is of PostgreSQL %s, but service %s runs version %s; restore a dump, or use --from in a stack "+
+			"that runs version %[2]s. To take back an upgrade of the last day, revert its commit, and follow `gitswarm status`",
 			job.from.Describe(), w.Server.Major, job.Service, major)
 	}
 	job.Backup, job.Staging.Window, job.Staging.At = "", w.ID, at
