@@ -9,13 +9,26 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/swarm"
 )
+
+// slowSwitch delays each switch to restored data. In virtual time it is otherwise instant, so no step can fall into it.
+func (w *world) slowSwitch(delay string) {
+	d, err := time.ParseDuration(delay)
+	must(err)
+	if c, simulated := w.cluster.(*simulatedCluster); simulated {
+		c.switchDelay.Store(int64(d))
+	}
+}
 
 // The volume store dates what a restore has replaced and the last change to a deleted volume by file times, which the kernel
 // takes from the real clock. These methods give the virtual times, so that they compare with all other times as on a real node.
 
 func (n *simulatedNode) SwitchToStaged(ctx context.Context, id swarm.VolumeID, restore string, stamp swarm.VolumeStamp) error {
+	if err := sleep.For(ctx, time.Duration(n.cluster.switchDelay.Load())); err != nil {
+		return err
+	}
 	defer n.AsideCopies()
 	return n.volumeStore.SwitchToStaged(ctx, id, restore, stamp)
 }

@@ -104,6 +104,8 @@ type simulatedCluster struct {
 	founding swarm.Cluster
 	nodes    []*simulatedNode
 	readyAt  sync.Map // time.Time by container, until it is told to stop
+
+	switchDelay atomic.Int64 // time.Duration; see slowSwitch
 }
 
 func newSimulatedCluster(dir, header string) *simulatedCluster {

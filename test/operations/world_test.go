@@ -222,6 +222,8 @@ func (w *world) act(words []string) {
 		w.powerOn(first)
 	case "reboot":
 		w.reboot(first)
+	case "slow-switch":
+		w.slowSwitch(first)
 	case "age-seeds":
 		w.ageSeeds()
 	case "restart-daemon":
