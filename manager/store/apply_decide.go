@@ -294,7 +294,7 @@ func (ch *change) gone(record swarm.StackRecord) {
 	for _, v := range ch.view().VolumesOwnedBy(record.Name) {
 		if v.Orphan.IsZero() && !v.Asked && !record.Applied.Local() { // the volumes that `down` keeps never expire
 			v.Orphan = ch.now
-			if record.Preview != nil && v.Dropped.IsZero() {
+			if record.Preview != nil && v.Dropped.IsZero() && !ch.awaitsSwitch(v.ID) {
 				v.Dropped = ch.now
 			}
 			put(ch.txn, tableVolumes, v)

@@ -20,6 +20,8 @@ func (ch *change) beginStaged(r swarm.Restore) error {
 		taken = false
 	}
 	switch {
+	case ch.outlivedPreview(r):
+		return fmt.Errorf("put restore %s of volume %s: its preview was removed: %w", r.ID, r.Volume, ErrStale)
 	case slices.ContainsFunc(current, func(v swarm.KeptVolume) bool { return v.Node == r.Node }):
 	case len(current) > 0 || taken:
 		return fmt.Errorf("put restore %s of volume %s: the volume has changed nodes: %w", r.ID, r.Volume, ErrStale)
@@ -68,6 +70,9 @@ func (ch *change) putStaged(old, next swarm.Restore) error {
 			ch.followNewerCopy(node, disk)
 		}
 	}
+	if old.Phase == swarm.RestoreSwitching && ch.outlivedPreview(next) {
+		ch.releaseAfterSwitch(next)
+	}
 	if next.Staging.UpgradeTo != "" {
 		ch.upgradeEvent(next)
 	} else {
@@ -86,6 +91,9 @@ func (ch *change) canUndo(old, next swarm.Restore) bool {
 
 // switchBlocker returns why the volume must not be switched to the staged copy, or "".
 func (ch *change) switchBlocker(r swarm.Restore) (string, swarm.RestoreFailure) {
+	if ch.outlivedPreview(r) {
+		return "its preview was removed", swarm.RestoreCanceled
+	}
 	if v, _ := get[swarm.KeptVolume](ch.txn, tableVolumes, volumeKey(r.Volume, r.Node)); !v.Held || !v.Current() {
 		return "the volume was released or replaced during the restore", ""
 	}

@@ -36,9 +36,7 @@ func (t *term) addClients(ctx context.Context, job *restoreJob) error {
 		return nil
 	}
 	view := t.Store.View()
-	if record, _ := view.Stack(job.Service.Stack()); record.Preview != nil && view.VolumeOwner(job.Volume) == record.Name {
-		job.Staging.Preview = cmp.Or(record.LogKey, string(record.Name))
-	}
+	job.Staging.Preview = cmp.Or(job.Staging.Preview, filledPreview(view, job.Restore))
 	if job.unused {
 		return nil
 	}

@@ -33,6 +33,14 @@ func (t *term) purgePreviews(ctx context.Context) error {
 	return nil
 }
 
+// filledPreview returns the Staging.Preview of a restore, or "" if its volume is not a preview's.
+func filledPreview(view *store.View, r swarm.Restore) string {
+	if record, _ := view.Stack(r.Service.Stack()); record.Preview != nil && view.VolumeOwner(r.Volume) == record.Name {
+		return cmp.Or(record.LogKey, string(record.Name))
+	}
+	return ""
+}
+
 func previewRemoved(view *store.View, r swarm.Restore) bool {
 	if r.Staging.Preview == "" || !r.Phase.Ended() {
 		return false

@@ -442,5 +442,6 @@ func (t *term) planFillOn(ctx context.Context, f fill, node swarm.NodeID) (job r
 		job.service = job.withImageOf(f.recipe.source)
 	}
 	job.recipe, job.unused = f.recipe, !copiesOf(view, f.ID).Intact()
+	job.Staging.Preview = filledPreview(view, job.Restore) // the stack may be gone when the restore is recorded
 	return job, err
 }
