@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -118,11 +119,9 @@ func (a *advancer) holdForVersions(ctx context.Context, view *store.View, stack 
 			data.Refuse(f.Service.Spec, f.Why)
 		}
 	}
-	// Otherwise this step may begin a rollout, which the failures of the last one do not concern.
-	underway := record.Rollout.To.Content == record.Accepted.Content &&
-		(record.Rollout.Phase == swarm.PhaseWaiting || record.Rollout.Phase == swarm.PhaseProgressing)
 	for _, f := range accepted {
 		restores := view.RestoresOf(f.Volume)
+		data.Failure = cmp.Or(data.Failure, dbupgrade.Failure(f, restores, record.Rollout.Began))
 		switch r, running := dbupgrade.Running(restores); {
 		case running:
 			data.Upgrading = true
@@ -133,9 +132,6 @@ func (a *advancer) holdForVersions(ctx context.Context, view *store.View, stack 
 		case f.Verdict != dbupgrade.Converts:
 			stack.Obstacles, stack.Barred = append(stack.Obstacles, f.Why), true
 		default:
-			if underway && data.Failure == "" {
-				data.Failure = dbupgrade.Failure(f, restores, record.Rollout.Began)
-			}
 			due = append(due, f)
 		}
 	}

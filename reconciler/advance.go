@@ -28,6 +28,8 @@ func Advance(view View, now time.Time) swarm.Decision {
 	s.collectSteps()
 	s.halt()
 	switch {
+	case s.wouldRepeatUpgrade():
+		s.failUpgrade()
 	case view.Record.IsStopped():
 		s.stopAll()
 	case view.Record.Removing:

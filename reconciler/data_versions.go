@@ -2,6 +2,7 @@ package reconciler
 
 import (
 	"slices"
+	"time"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -13,7 +14,7 @@ type DataVersions struct {
 	Refused map[swarm.Digest]string // why; package placement gives such a task no node
 
 	Upgrading bool   // the rollout waits for a conversion that has been requested
-	Failure   string // why the conversion that the rollout needs will not happen
+	Failure   string // why the conversion that the last rollout needs will not happen
 }
 
 // Refuse notes that a spec must not start.
@@ -50,9 +51,31 @@ func (s *situation) upgradedNote() (note string) {
 	return note
 }
 
-// failUpgrade fails a rollout whose conversion has failed or was undone. It is never repeated automatically.
+// wouldRepeatUpgrade reports whether the rollout needs a conversion that has failed or was undone, and would
+// continue or begin again by itself. That includes a stack that is suspended or stopped, which may stay so for
+// longer than the conversion is remembered.
+func (s *situation) wouldRepeatUpgrade() bool {
+	r, record := s.rollout, s.view.Record
+	failed := s.view.Versions.Failure != "" && r.To.Content == record.Accepted.Content
+	retries := !r.Again.IsZero() || r.Withdrawn
+	return failed && (s.movesForward() || retries) && !record.Removing && s.corrupt() == ""
+}
+
+func (s *situation) movesForward() bool {
+	return s.rollout.Phase == swarm.PhaseWaiting || s.rollout.Phase == swarm.PhaseProgressing
+}
+
+// failUpgrade quarantines the rollout's content, so that only a commit or `gitswarm retry` converts the data again.
 func (s *step) failUpgrade() {
-	if s.abort(s.view.Versions.Failure) && s.rollout.Phase != swarm.PhaseRollingBack { // a rollback does so when it ends
+	r, why := &s.rollout, s.view.Versions.Failure
+	r.Again, r.Withdrawn = time.Time{}, false
+	if s.movesForward() {
+		s.abort(why)
+	} else {
+		r.Why += "; " + why
+		s.happened("rollout", nil, r.To.Revision.Short()+" is not retried automatically: "+why)
+	}
+	if r.Phase != swarm.PhaseRollingBack { // a rollback does so when it ends
 		s.quarantine(false)
 	}
 }

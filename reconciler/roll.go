@@ -23,10 +23,6 @@ func (s *step) progress() {
 	if s.view.Versions.Upgrading && !s.startVerifications() { // its clients will not serve again before the update
 		return
 	}
-	if s.view.Versions.Failure != "" && s.rollout.To.Content == s.view.Record.Accepted.Content {
-		s.failUpgrade()
-		return
-	}
 	if f := s.judge(); f != nil {
 		s.fail(f)
 		return

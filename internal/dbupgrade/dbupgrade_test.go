@@ -107,8 +107,31 @@ func TestOnlyAnInterruptedUpgradeIsRepeated(t *testing.T) {
 		{upgrade(swarm.RestoreFailed, swarm.RestoreInterrupted), earlier, ""},
 		{upgrade(swarm.RestoreFailed, ""), later, ""},
 	} {
-		if got := Failure(Finding{To: "18"}, []swarm.Restore{tc.restore}, tc.began); got != tc.want {
+		if got := Failure(Finding{Verdict: Converts, To: "18"}, []swarm.Restore{tc.restore}, tc.began); got != tc.want {
 			t.Errorf("got %q, want %q", got, tc.want)
+		}
+	}
+}
+
+func TestUndoStopsEachRolloutThatBeganBeforeIt(t *testing.T) {
+	upgraded, undoneAt := upgrade(swarm.RestoreDone, ""), noon.Add(time.Hour)
+	upgraded.ID = "1"
+	for name, tc := range map[string]struct {
+		verdict Verdict
+		aside   string
+		began   time.Time
+		stops   bool
+	}{
+		"automatic retry before the undo": {Converts, "1", noon.Add(time.Minute), true},
+		"before the node reports":         {Unreported, "1", noon.Add(time.Minute), true},
+		"undo of a later restore":         {Unreported, "2", noon.Add(-time.Minute), false},
+		"undo of an undo":                 {Fits, "2", noon.Add(-time.Minute), false},
+		"retry after the undo":            {Converts, "1", undoneAt.Add(time.Minute), false},
+	} {
+		undo := swarm.Restore{ID: "3", Phase: swarm.RestoreDone, Since: undoneAt, Staging: swarm.Staging{Undo: tc.aside}}
+		got := Failure(Finding{Verdict: tc.verdict, To: "18"}, []swarm.Restore{upgraded, undo}, tc.began)
+		if (got != "") != tc.stops {
+			t.Errorf("%s: got failure %q", name, got)
 		}
 	}
 }

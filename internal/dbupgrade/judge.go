@@ -242,7 +242,7 @@ func (j Judge) wayBack(f Finding) string {
 // Undoable returns the upgrade that made a volume's current data, if `volume undo` would revert it.
 func Undoable(restores []swarm.Restore) (swarm.Restore, bool) {
 	for _, r := range slices.Backward(restores) {
-		if !r.Staging.Drill && r.Phase >= swarm.RestoreResuming && r.Phase <= swarm.RestoreDone {
+		if hasSwitched(r) {
 			return r, r.Staging.UpgradeTo != ""
 		}
 	}

@@ -19,20 +19,31 @@ func Running(restores []swarm.Restore) (swarm.Restore, bool) {
 }
 
 // Failure returns why the data of a finding must not be converted by a rollout that began at the given time, or
-// "". Each attempt stops the database, so only an interrupted one is repeated.
+// "". Each attempt stops the database, so only an interrupted one is repeated. An undo counts from its own time,
+// because the upgrade may have been that of an earlier rollout.
 func Failure(f Finding, restores []swarm.Restore, began time.Time) string {
+	var undo swarm.Restore // the last one that has replaced the data
 	for _, r := range slices.Backward(restores) {
+		// Until the node reports, only an undo of this very upgrade is known to have brought older data.
+		older := f.Verdict == Converts || f.Verdict == Unreported && undo.Staging.Undo == r.ID
 		switch {
 		case r.Staging.Preview != "" && r.Staging.UpgradeTo == "" && r.Staging.Undo == "": // the preview has new data since
 			return ""
-		case r.Staging.UpgradeTo != f.To || r.Since.Before(began):
-		case r.Phase == swarm.RestoreDone:
+		case r.Staging.UpgradeTo == "" && undo.ID == "" && hasSwitched(r):
+			undo = r
+		case r.Staging.UpgradeTo != f.To || !older:
+		case r.Phase == swarm.RestoreDone && (!r.Since.Before(began) || !undo.Since.Before(began)):
 			return "the " + Name(r) + " was undone"
-		case r.Phase == swarm.RestoreFailed && r.Staging.Failure != swarm.RestoreInterrupted:
+		case r.Phase == swarm.RestoreFailed && r.Staging.Failure != swarm.RestoreInterrupted && !r.Since.Before(began):
 			return "the " + Name(r) + " failed: " + r.Problem
 		}
 	}
 	return ""
+}
+
+// hasSwitched reports whether a restore has replaced the data of its volume.
+func hasSwitched(r swarm.Restore) bool {
+	return !r.Staging.Drill && r.Phase >= swarm.RestoreResuming && r.Phase <= swarm.RestoreDone
 }
 
 // Name describes an upgrade.
