@@ -19,11 +19,16 @@ SELECT format('role %I keeps its MD5 password, which is deprecated', rolname) FR
 SQL
 }
 
-# expect_only_data PATH: fails if it has files outside the data directory. Hidden ones, such as a shell's history, do not count.
+# expect_only_data PATH: fails if it has files outside the data directory. The volume may be the home directory of the
+# user postgres, so hidden ones are only named, unless they are a shell's or psql's history.
 expect_only_data() {
 	[ "${1%/}" != "$data" ] && [ "${1##*/}" != lost+found ] && [ ! -L "$1" ] || return 0
 	[ ! -f "$1" ] || fail "the volume also holds $1, which the upgrade would not keep; move it to another volume"
 	[ -d "$1" ] || return 0
+	for entry in "${1%/}"/.[!.]*; do
+		case $entry in *_history | */.lesshst | */.s.PGSQL.*) continue ;; esac
+		[ ! -e "$entry" ] || printf '%s is not carried over\n' "$entry"
+	done
 	for entry in "${1%/}"/*; do expect_only_data "$entry"; done
 }
 
@@ -32,10 +37,12 @@ export_files() {
 	connect
 	cd "$(sql -c 'SHOW data_directory')" || exit
 	set --
-	for file in *; do
+	for file in * .[!.]*; do
+		[ -e "$file" ] || [ -L "$file" ] || continue
 		case $file in
-		pg_hba.conf | pg_ident.conf) ;;
-		base | global | log | pg_* | PG_VERSION | postgresql.conf | postgresql.auto.conf | postmaster.* | current_logfiles) continue ;;
+		pg_*) [ ! -d "$file" ] || continue ;; # the directories are those of the server and its extensions
+		.s.PGSQL.*) continue ;;
+		base | global | log | PG_VERSION | postgresql.conf | postgresql.auto.conf | postmaster.* | current_logfiles) continue ;;
 		lost+found | core | core.* | backup_label* | backup_manifest | tablespace_map* | recovery.* | *.signal) continue ;;
 		esac
 		set -- "$@" "./$file"
@@ -60,7 +67,7 @@ SQL
 import_settings() {
 	connect
 	changed="FROM (VALUES (NULL, NULL) $(cat)) v (key, value)
-		WHERE key IS NOT NULL AND NOT EXISTS (SELECT FROM pg_file_settings WHERE lower(name) = key AND setting = value)"
+		WHERE key IS NOT NULL AND value IS DISTINCT FROM (SELECT setting FROM pg_file_settings WHERE lower(name) = key ORDER BY seqno DESC LIMIT 1)"
 	safe="(key ~ '[.]' OR key IN (SELECT lower(name) FROM pg_settings)) AND key !~ '^(archive_|recovery_target|data_directory|hba_file|ident_file)'"
 	ask "SELECT format('%s = ''%s''', key, replace(replace(value, chr(92), repeat(chr(92), 2)), '''', '''''')) $changed AND $safe" \
 		>>"$(sql -c 'SHOW data_directory')/postgresql.auto.conf" || exit
@@ -69,10 +76,11 @@ import_settings() {
 
 export_data() {
 	connect
-	closed=$(sql -c 'SELECT quote_ident(datname) FROM pg_database WHERE NOT datallowconn AND NOT datistemplate LIMIT 1') || exit
+	# pg_dumpall skips these without a warning, including a template that the application copies.
+	closed=$(sql -c "SELECT quote_ident(datname) FROM pg_database WHERE NOT datallowconn AND datname <> 'template0' LIMIT 1") || exit
 	[ -z "$closed" ] || fail "database $closed refuses connections, so it cannot be dumped; drop it, or run ALTER DATABASE $closed ALLOW_CONNECTIONS true"
 	superuser=$(sql -c 'SELECT quote_ident(rolname) FROM pg_roles WHERE oid = 10') || exit
-	pipe dump_scope make_roles_portable && each_database true keep_public_schema || exit
+	pipe dump_scope make_roles_portable && each_database true complete_database && keep_common_settings || exit
 	printf '%s\n' "\\echo '$end_of_dump'"
 }
 
@@ -89,10 +97,27 @@ dump_all() {
 drop_grantors() { LC_ALL=C sed '1,/^\\connect /s/^\(GRANT .*\) GRANTED BY .*;$/\1;/'; }
 
 # Until version 14, everyone could create tables in the schema public. A dump omits that, because it was the default.
-keep_public_schema() {
+# It does not name the versions of extensions either, and TimescaleDB's catalog fits only its own. The image installs
+# that extension in every database, so it counts only where it has tables.
+complete_database() {
 	sql <<'SQL'
-SELECT format(E'\\connect %I\nGRANT CREATE ON SCHEMA public TO PUBLIC;', current_database()) FROM pg_namespace
+SELECT format('\connect %I', current_database());
+SELECT 'GRANT CREATE ON SCHEMA public TO PUBLIC;' FROM pg_namespace
 	WHERE nspname = 'public' AND has_schema_privilege('public', oid, 'CREATE');
+SELECT format($do$DO $$ DECLARE version text := (SELECT extversion FROM pg_extension WHERE extname = 'timescaledb'); BEGIN
+	IF version <> %1$L THEN
+		RAISE 'database %% has TimescaleDB %1$s, but the new image has %%; run ALTER EXTENSION timescaledb UPDATE first, or choose an image with %1$s',
+			current_database(), version;
+	END IF; END $$;$do$, extversion) FROM pg_extension WHERE extname = 'timescaledb' AND EXISTS (SELECT FROM pg_inherits);
+SQL
+}
+
+# pg_dumpall omits ALTER ROLE ALL SET, for which import_data has created the row. That statement would quote a list,
+# such as search_path, as one name.
+keep_common_settings() {
+	sql <<'SQL'
+SELECT format('UPDATE pg_db_role_setting SET setconfig = setconfig || %L::text[] WHERE setdatabase = 0 AND setrole = 0;', setconfig)
+	FROM pg_db_role_setting WHERE setdatabase = 0 AND setrole = 0;
 SQL
 }
 
@@ -131,16 +156,16 @@ SELECT format('database %I', datname), pg_get_userbyid(datdba), pg_encoding_to_c
 SQL
 }
 
-# A load computes materialized views again, and an extension fills its own tables. TimescaleDB's catalog fits only
-# its own version.
+# A load computes materialized views again, and an extension fills its own tables.
 list_contents() {
 	sql --field-separator '	' --set scope="$scope" <<'SQL'
-SELECT format('extension %I of database %I', extname, current_database()), CASE extname WHEN 'timescaledb' THEN extversion END FROM pg_extension;
+SELECT format('extension %I of database %I', extname, current_database()) FROM pg_extension;
 SELECT format('large objects of database %I', current_database()), count(*) FROM pg_largeobject_metadata HAVING :'scope' = 'rows';
-SELECT format('SELECT %L, %s', format('table %I.%I of database %I', nspname, relname, current_database()),
-		CASE :'scope' WHEN 'rows' THEN format('count(*) FROM ONLY %I.%I', nspname, relname) ELSE '0' END)
-	FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
-	WHERE relkind = 'r' AND relpersistence <> 't' AND nspname NOT IN ('pg_catalog', 'information_schema')
+SELECT format('SELECT %L, %s', format('%s %I.%I of database %I', kind, nspname, relname, current_database()),
+		CASE :'scope' WHEN 'rows' THEN format('%s FROM ONLY %I.%I', facts, nspname, relname) ELSE '0' END)
+	FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace,
+		(VALUES ('r', 'table', 'count(*)'), ('S', 'sequence', 'last_value, is_called')) k (code, kind, facts)
+	WHERE relkind::text = code AND relpersistence <> 't' AND nspname NOT IN ('pg_catalog', 'information_schema')
 		AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = c.oid AND deptype = 'e') \gexec
 SQL
 }

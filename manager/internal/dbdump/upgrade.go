@@ -21,7 +21,8 @@ type UpgradeCommands struct {
 	Files, Settings Transfer
 	// Data replaces all databases and roles. Its import prints the Inventory of the result.
 	Data Transfer
-	// Inventory prints one line for each role, database, extension and table: a name, a tab and what must match.
+	// Inventory prints one line for each role, database, extension, table and sequence:
+	// a name, a tab and what must match.
 	Inventory []string
 }
 
