@@ -46,6 +46,8 @@ func postgres(major, target string, changes ...func(*swarm.Service)) *swarm.Stac
 	return &swarm.Stack{Name: "shop", Services: []swarm.Service{s}}
 }
 
+func withoutDataDir(s *swarm.Service) { s.Image.DataDir = "" }
+
 func withoutFacts(s *swarm.Service) { s.Image = swarm.ImageFacts{} }
 
 func upgrade(phase swarm.RestorePhase, failure swarm.RestoreFailure) swarm.Restore {
@@ -72,6 +74,7 @@ func TestServiceIsJudgedByItsData(t *testing.T) {
 		"unchanged stored":     {old, stored, stored, unknown, ""},
 		"empty volume":         {state{}, v15, v18, unknown, ""},
 		"replicated":           {old, v15, postgres("18", home, func(s *swarm.Service) { s.Replicas = 3 }), unknown, ""},
+		"image without PGDATA": {old, v15, postgres("18", home, withoutDataDir), unknown, ""},
 		"other volume":         {old, v15, postgres("18", "/backups"), unknown, ""},
 		"old mount path":       {old, v15, postgres("18", home+"/data"), Refused, "`data:/var/lib/postgresql`"},
 		"only the path":        {old, v15, postgres("15", home), Refused, "would start empty"},
@@ -144,6 +147,11 @@ func TestImagesDeclareTheirReleaseSeries(t *testing.T) {
 		"MYSQL_MAJOR=8.4 MYSQL_VERSION=8.4.3-1.el9": "mysql 8.4 ",
 		"MONGO_VERSION=7.0.14":                      "mongodb 7.0 ",
 		"VALKEY_VERSION=8.1.0":                      "redis 8 ",
+
+		"PGDATA=/home/postgres/pgdata/data PATH=/usr/lib/postgresql/17/bin:/bin":        "postgres 17 /home/postgres/pgdata/data",
+		"PGDATA=/home/postgres/pgdata/pgroot/data PATH=/usr/lib/postgresql/17/bin:/bin": "  ",
+		"BITNAMI_APP_NAME=postgresql APP_VERSION=15.6.0":                                "postgres 15 ",
+		"BITNAMI_APP_NAME=pgbouncer APP_VERSION=1.24.0":                                 "  ",
 	} {
 		if kind, major, dir := Declared(strings.Fields(env)); string(kind)+" "+major+" "+dir != want {
 			t.Errorf("%s: got %q, %q and %q, want %q", env, kind, major, dir, want)
@@ -167,6 +175,7 @@ func TestOtherDatabasesAreOnlyNamed(t *testing.T) {
 		{mysql("lts", ""), mysql("9", "9.1"), 0},
 		{nil, mysql("9", "9.1"), 0},
 		{postgres("15", home), postgres("18", home), 0},
+		{postgres("15", home, withoutDataDir), postgres("18", home, withoutDataDir), 1},
 		{postgres("15", home, replicated), postgres("18", home, replicated), 1},
 	} {
 		if got := Unconverted(tc.running, tc.next); len(got) != tc.want {

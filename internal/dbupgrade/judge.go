@@ -78,7 +78,12 @@ func (j Judge) Findings(stack *swarm.Stack) (found []Finding) {
 func isJudged(s swarm.Service) bool {
 	replicated := s.Quorum != "" || s.Replicas > 1 || s.Mode.PerNode()
 	isServer := !s.Mode.Job() && s.Schedule.Line == "" && swarm.DeclaredService(s.Name) == s.Name
-	return !replicated && isServer && slices.ContainsFunc(s.Task.Mounts, isNamedVolume)
+	return !replicated && isServer && !lacksDataDir(s) && slices.ContainsFunc(s.Task.Mounts, isNamedVolume)
+}
+
+// lacksDataDir reports whether an image of PostgreSQL declares its version, but not where its data is.
+func lacksDataDir(s swarm.Service) bool {
+	return s.Image.Database == swarm.Postgres && s.Image.DataDir == ""
 }
 
 func isNamedVolume(m swarm.Mount) bool {

@@ -24,6 +24,12 @@ var products = []struct {
 	{"VALKEY_VERSION", swarm.Redis, 1}, {"REDIS_VERSION", swarm.Redis, 1},
 }
 
+// The image timescaledb-ha has the official entrypoint, but states its version only in PATH. That says nothing in
+// other images, such as Spilo, which choose among several versions.
+const timescaleDataDir = "/home/postgres/pgdata/data"
+
+var programsPattern = regexp.MustCompile(`^/usr/lib/postgresql/(\d+)/bin:`)
+
 // versionPattern matches a version, after Debian's epoch if there is one.
 var versionPattern = regexp.MustCompile(`^(?:\d+:)?(\d+(?:\.\d+)*)`)
 
@@ -37,7 +43,8 @@ func series(version string, numbers int) string {
 	return ""
 }
 
-// Declared returns what an image's variables, given as NAME=VALUE, say about its database.
+// Declared returns what an image's variables, given as NAME=VALUE, say about its database. Bitnami's
+// PostgreSQL has no dataDir, because its entrypoint derives that from several variables.
 func Declared(env []string) (kind swarm.DatabaseType, major, dataDir string) {
 	values := make(map[string]string)
 	for _, entry := range env {
@@ -46,6 +53,12 @@ func Declared(env []string) (kind swarm.DatabaseType, major, dataDir string) {
 	}
 	if number(values["PG_MAJOR"]) > 0 && values["PGDATA"] != "" { // PG_MAJOR alone is common in images with a client
 		return swarm.Postgres, values["PG_MAJOR"], values["PGDATA"]
+	}
+	if match := programsPattern.FindStringSubmatch(values["PATH"]); match != nil && values["PGDATA"] == timescaleDataDir {
+		return swarm.Postgres, match[1], timescaleDataDir
+	}
+	if major = series(values["APP_VERSION"], 1); major != "" && values["BITNAMI_APP_NAME"] == "postgresql" {
+		return swarm.Postgres, major, ""
 	}
 	for _, p := range products {
 		if major = series(values[p.variable], p.numbers); major != "" {
@@ -68,7 +81,8 @@ type Change struct {
 }
 
 // Unconverted returns the changes of major version whose data is left to the image: those of other databases
-// than PostgreSQL, and of a PostgreSQL that is replicated or keeps its data outside a named volume.
+// than PostgreSQL, and of a PostgreSQL that is replicated, keeps its data outside a named volume,
+// or has an image without PGDATA.
 func Unconverted(running, next *swarm.Stack) (changes []Change) {
 	for _, s := range cmp.Or(next, &swarm.Stack{}).WithoutPreStart().Services {
 		old, existed := running.Service(s.Name)
@@ -92,6 +106,9 @@ func Unconverted(running, next *swarm.Stack) (changes []Change) {
 func (c Change) Warning() string {
 	text := fmt.Sprintf("the major version changes from %s to %s, and ", c.From, c.To)
 	switch {
+	case lacksDataDir(c.Service):
+		return text + "an image without PGDATA is not upgraded automatically, and will not start on the data; " +
+			"deploy a second database, and restore a dump into it"
 	case c.Service.Image.Database == swarm.Postgres:
 		return text + "only a single replica on a named volume is upgraded automatically; " +
 			"deploy a second database, and restore a dump into it"

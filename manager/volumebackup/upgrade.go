@@ -88,7 +88,8 @@ func (job *restoreJob) withImageOf(source target) swarm.Service {
 
 // seedIsOlder reports whether a preview's service runs a later PostgreSQL than the volume that its seed is from.
 func seedIsOlder(view *store.View, service swarm.Service, source swarm.VolumeID) bool {
-	return service.Image.Database == swarm.Postgres && dbupgrade.Judge{State: view}.IsOlder(source, service.Image.Major)
+	upgradable := service.Image.Database == swarm.Postgres && service.Image.DataDir != ""
+	return upgradable && dbupgrade.Judge{State: view}.IsOlder(source, service.Image.Major)
 }
 
 // awaitsOtherVersion reports whether a restore leaves the start of its service to a rollout or an upgrade.
