@@ -10,6 +10,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/gitswarm/gitswarm/internal/testutil/fakecluster"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 func TestLostVolumeShowsItsCopyAndTheWaysOut(t *testing.T) {
@@ -64,5 +65,33 @@ func TestVolumeIsRestoredToBeforeAChangeInItsWindow(t *testing.T) {
 	at, err := time.Parse(time.RFC3339Nano, strings.Fields(cluster.Operations[0])[5])
 	if err != nil || at.Before(now.Add(-36*time.Hour)) || at.After(time.Now().Add(-36*time.Hour)) {
 		t.Errorf("operation = %q, want the time of c-29, 36 hours ago", cluster.Operations[0])
+	}
+}
+
+func TestMajorUpgradeIsNotCalledARestore(t *testing.T) {
+	for phase, texts := range map[swarm.RestorePhase][]string{
+		swarm.RestoreLoading: {"upgrading", "upgrade from PostgreSQL 15 to 18", "copying the rows", "Cancel upgrade"},
+		swarm.RestoreDone:    {"Upgrades and restores", "was upgraded from PostgreSQL 15 to 18; to go back"},
+	} {
+		t.Run(phase.String(), func(t *testing.T) {
+			now, cluster := time.Now(), fakecluster.New(3)
+			cluster.BackUpContinuously("shop")
+			cluster.Resources.Restores = []swarm.Restore{{
+				Volume: "shop/data", ID: "1", Service: swarm.NewServiceID("shop", "db"), Phase: phase, Since: now,
+				Staging: swarm.Staging{Began: now, UpgradeFrom: "15", UpgradeTo: "18"},
+			}}
+			v := visit(t, cluster)
+			v.do(chromedp.WaitVisible("#token"))
+			v.login("operator")
+			v.do(chromedp.Navigate(v.url + "/#/volumes/shop/data"))
+			for _, text := range texts {
+				v.waitText(text)
+			}
+			v.wait(stepTimeout, `!document.querySelector("main").innerText.includes("restoring")`)
+			if phase == swarm.RestoreDone {
+				v.do(chromedp.Navigate(v.url + "/#/stacks/shop"))
+				v.waitText("volume shop/data was upgraded from PostgreSQL 15 to 18")
+			}
+		})
 	}
 }

@@ -48,6 +48,8 @@ type Resources struct {
 	Images  []api.OutdatedImage
 	Backups []swarm.Backup
 	Secrets []api.Secret
+
+	Restores []swarm.Restore
 }
 
 // Aliases, because an embedded field cannot have the name of a method.
@@ -64,5 +66,5 @@ type lists struct {
 }
 
 func (l lists) Backups() []swarm.Backup   { return l.resources.Backups }
-func (l lists) Restores() []swarm.Restore { return nil }
+func (l lists) Restores() []swarm.Restore { return l.resources.Restores }
 func (l lists) Secrets() []api.Secret     { return l.resources.Secrets }

@@ -28,6 +28,7 @@ export function Stack({ names: [name, at = "", argument] }) {
     <${Problems} problems=${problems} of=${name} />
     <${Findings} findings=${[...(stack.problem?.findings ?? []), ...(stack.warnings ?? [])]} />
     <${Rollout} stack=${stack} />
+    ${stack.upgrades?.map((line) => html`<p class="muted" key=${line}>${line}</p>`)}
     <nav class="tabs" aria-label="Stack sections">
       ${tabs.filter((item) => item === tab || !item.shown || item.shown(stack)).map((item) => html`<a href="#/stacks/${encodeURIComponent(name)}${item.at && `/${item.at}`}" aria-current=${item === tab ? "page" : null}>${item.name}</a>`)}
     </nav>

@@ -57,7 +57,7 @@ export function toneOf(word) {
     case "healthy": case "synced": case "ready": case "active": case "complete": case "ok": case "valid": case "succeeded":
       return "good";
     case "rolling": case "progressing": case "rolling-back": case "starting": case "preparing": case "prepared": case "assigned": case "new": case "restoring": case "ROLL":
-    case "building": case "copying":
+    case "building": case "copying": case "upgrading":
       return "busy";
     case "down": case "failed": case "rolled-back": case "refused": case "rejected": case "lost": case "FAIL": case "DENY": case "DOWN": case "NODE": case "GIT":
     case "backup-failed": case "backup-overdue": case "drill-failed": case "restore-failed": case "build-failed":

@@ -76,5 +76,5 @@ export function Undo({ copy: { volume, node, hostname, id } }) {
   return html`<${Operation} name="Bring back" subject=${volume} danger plan=${plan} run=${() => post("undo", { volume, node, id }).then(silent)} />`;
 }
 
-export const CancelRestore = ({ volume }) => html`<${Operation} name="Cancel restore" subject=${volume.id}
+export const CancelRestore = ({ volume, upgrade }) => html`<${Operation} name=${upgrade ? "Cancel upgrade" : "Cancel restore"} subject=${volume.id}
   run=${() => post("restores/cancel", { volume: volume.id }).then(textOf)} />`;

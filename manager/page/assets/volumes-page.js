@@ -7,7 +7,7 @@ import { formatMoment } from "./time.js";
 import { Problems, selectProblems } from "./problems.js";
 import { canOperate, OperatorsOnly } from "./operation.js";
 import { age, byName, detail, Facts, linkTo, Notice, ListPage, Table, useResource } from "./list-page.js";
-import { protectionColumns } from "./volumes.js";
+import { protectionColumns, statesOf, wordFor } from "./volumes.js";
 import { RecoveryWindows } from "./recovery-windows.js";
 import { BackUp, CancelBackup, CancelRestore, FailOver, Restore, SyncStandby, Undo, Verify } from "./volume-operations.js";
 
@@ -15,7 +15,6 @@ const keyOf = (volume) => `${volume.id} ${volume.node}`;
 const isCurrent = ({ state }) => state !== "old-copy" && state !== "unrecorded";
 const isLost = ({ state }) => state === "down";
 const isBusy = ({ state }) => state === "restoring" || state === "failover";
-const statesOf = ({ state, protection }) => [...new Set([state, ...protection?.problems ?? []])].filter(Boolean);
 
 const columns = {
   State: (volume) => statesOf(volume).map((word) => html`<${StatusBadge} word=${word} /> `),
@@ -66,6 +65,7 @@ function Summary({ volume }) {
   const { standby, protection } = volume;
   return html`
     <${Facts} of=${Object.fromEntries(Object.entries(columns).map(([name, cell]) => [name, cell(volume)]))} />
+    ${volume.upgraded && html`<p class="muted">This volume was ${volume.upgraded}.</p>`}
     ${!isLost(volume) && !isBusy(volume) && html`<div class="line tools">
       ${protection?.wantsBackup && html`<${BackUp} volume=${volume} />`}
       ${protection?.wantsStandby && html`<${SyncStandby} volume=${volume} />`}
@@ -126,13 +126,14 @@ function SetAside() {
 function Restores({ volume }) {
   const [all, problem] = useResource("v1/volumes/restores");
   const restores = all?.filter((restore) => restore.volume === volume.id).reverse();
-  const stateOf = ({ phase }) => ({ done: "complete", failed: "failed" })[phase] ?? "restoring";
-  return (problem || restores?.length > 0) && html`<section aria-labelledby="restores"><h2 id="restores">Restores in the last day</h2>
+  const stateOf = (restore) => ({ done: "complete", failed: "failed" })[restore.phase] ?? wordFor("restoring", restore);
+  const title = restores?.some(({ upgrade }) => upgrade) ? "Upgrades and restores" : "Restores";
+  return (problem || restores?.length > 0) && html`<section aria-labelledby="restores"><h2 id="restores">${title} in the last day</h2>
     <${Table} rows=${restores} problem=${problem} columns=${{
-      From: (restore) => html`${restore.backup || restore.copy || restore.undo}${detail(restore.at && `as of ${formatMoment(restore.at)}`)}`,
+      Data: (restore) => html`${restore.upgrade || restore.backup || restore.copy || restore.undo}${detail(restore.at && `as of ${formatMoment(restore.at)}`)}`,
       State: (restore) => html`<${StatusBadge} word=${stateOf(restore)} />${detail(restore.problem ?? restore.step ?? restore.warning)}`,
       Started: (restore) => age(restore.began), Node: (restore) => restore.node, "Started by": (restore) => restore.by,
-      Actions: canOperate() && ((restore) => restore.step && html`<${CancelRestore} volume=${volume} />`),
+      Actions: canOperate() && ((restore) => restore.step && html`<${CancelRestore} volume=${volume} upgrade=${restore.upgrade} />`),
     }} />
   </section>`;
 }

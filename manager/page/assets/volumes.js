@@ -5,6 +5,12 @@ import { age, detail, linkTo, Table, useResource } from "./list-page.js";
 
 const describeCopy = (copy, wanted) => (copy ? html`${copy.complete ? "complete" : age(copy.taken)} <span class="muted">on ${copy.where}</span>` : wanted && "none");
 
+// The API reports a major upgrade of PostgreSQL as a restore.
+export const wordFor = (state, restore) => (state === "restoring" && restore?.upgrade ? "upgrading" : state);
+
+export const statesOf = ({ state, protection }) =>
+  [...new Set([state, ...protection?.problems ?? []])].filter(Boolean).map((word) => wordFor(word, protection?.restore));
+
 export const protectionColumns = {
   "Newest backup": ({ protection }) => describeCopy(protection?.newest?.kind === "window" ? protection.newest : protection?.backup, protection?.wantsBackup),
   "Standby copy": ({ protection }) => describeCopy(protection?.standby, protection?.wantsStandby),
@@ -18,7 +24,7 @@ export function StackVolumes({ stack, changed }) {
   return html`<section class="list-page" aria-label="Volumes">
     <${Table} rows=${volumes} problem=${problem} empty="No service of this stack mounts a named volume." columns=${{
       Volume: ({ name }) => html`<a href=${linkTo("volumes", name)}>${name}</a>`,
-      State: ({ runtime, protection }) => [runtime, ...protection?.problems ?? []].map((word) => html`<${StatusBadge} word=${word} /> `),
+      State: ({ runtime, protection }) => statesOf({ state: runtime, protection }).map((word) => html`<${StatusBadge} word=${word} /> `),
       Location: (volume) => volume.detail,
       "Used by": ({ id }) => resources.filter(({ uses }) => uses?.includes(id)).map(({ name }) => name).join(", "),
       ...protectionColumns,
