@@ -53,11 +53,22 @@ func upgradedShopFiles(major, mount, prelude string) map[string]string {
 // newUpgradedShop deploys upgradedShopFile with PostgreSQL 15, and adds what an upgrade has to keep.
 func newUpgradedShop(t *testing.T) *plantedShop {
 	t.Helper()
+	s, _ := newUpgradedShopOn(t, 1, 1)
+	return s
+}
+
+// newUpgradedShopOn is newUpgradedShop on the last node of a cluster.
+func newUpgradedShopOn(t *testing.T, nodes, managers int) (*plantedShop, *cluster) {
+	t.Helper()
 	onMachine.take(t)
-	c := ownCluster(t, 1)
+	c := ownCluster(t, nodes)
 	must(t, c.PushSoftware(t.Context(), "postgres:15", "postgres:18"))
-	must(t, c.startWith(1))
-	s := &plantedShop{t: t, cli: c.Hosts[0], repo: c.repo, registry: c.Registry, dir: c.Hosts[0].Dir, host: c.Hosts[0]}
+	must(t, c.startWith(managers))
+	last := c.Hosts[nodes-1]
+	s := &plantedShop{t: t, cli: c.Hosts[0], repo: c.repo, registry: c.Registry, dir: last.Dir, host: last}
+	for _, h := range c.others(last) {
+		s.run(0, "node", "drain", h.Name)
+	}
 	files := upgradedShopFiles("15", oldMount, "true")
 	files["gitswarm.yaml"] = previewsData
 	files["shop/init.sql"] = "CREATE TABLE entries (id serial); INSERT INTO entries VALUES (-1); CREATE ROLE sample;\n"
@@ -71,7 +82,7 @@ func newUpgradedShop(t *testing.T) *plantedShop {
 		output, _ := s.try("plan", "probe")
 		return strings.Contains(output, "of downtime")
 	})
-	return s
+	return s, c
 }
 
 // push commits files to the tracked branch.
@@ -191,6 +202,28 @@ func TestMajorUpgradeFailsSafely(t *testing.T) {
 
 func TestMajorUpgradeSurvivesKilledDaemons(t *testing.T) {
 	s := newUpgradedShop(t)
+	s.killInEachPhase(s.host.Kill, func() { must(t, s.host.StartDaemon(t.Context())) })
+}
+
+// The database is on a worker, so the containers and commands of an interrupted attempt outlive their leader.
+func TestMajorUpgradeSurvivesKilledLeaders(t *testing.T) {
+	s, c := newUpgradedShopOn(t, 4, 3)
+	c.allowSlowRestarts()
+	leader := c.leader()
+	s.killInEachPhase(func() { leader.Kill() }, func() {
+		killed := leader
+		c.until("another manager leads", func() bool {
+			leader = c.Leader(t.Context())
+			return leader != nil && leader != killed
+		})
+		s.cli = leader
+		must(t, killed.StartDaemon(t.Context()))
+	})
+}
+
+// killInEachPhase interrupts an upgrade in one phase after another, and checks that it still keeps everything.
+func (s *plantedShop) killInEachPhase(kill, restart func()) {
+	t := s.t
 	s.run(0, "exec", "shop/db", "--", "touch", "/tmp/slow")
 	hold := filepath.Join(filepath.Dir(s.glob("volumes/shop/acks/*/ids")[0]), "hold")
 	commit := s.approveUpgrade("true")
@@ -218,11 +251,11 @@ func TestMajorUpgradeSurvivesKilledDaemons(t *testing.T) {
 			return false
 		})
 		t.Log("killing the daemon:", steps[next])
-		s.host.Kill()
+		kill()
 		if must(t, os.RemoveAll(hold)); steps[next] == "verifying" { // the switch waits for the application to stop
 			must(t, os.WriteFile(hold, nil, 0o644))
 		}
-		must(t, s.host.StartDaemon(t.Context()))
+		restart()
 	}
 	s.until("the commit is deployed", func() bool {
 		_, exit := s.try("status", "shop", "--wait", "--revision", commit, "--timeout", "1m")
