@@ -51,7 +51,7 @@ func withoutDataDir(s *swarm.Service) { s.Image.DataDir = "" }
 func withoutFacts(s *swarm.Service) { s.Image = swarm.ImageFacts{} }
 
 func upgrade(phase swarm.RestorePhase, failure swarm.RestoreFailure) swarm.Restore {
-	return swarm.Restore{Phase: phase, Since: noon, After: second, Problem: "no room", Staging: swarm.Staging{
+	return swarm.Restore{ID: "1", Phase: phase, Since: noon, After: second, Problem: "no room", Staging: swarm.Staging{
 		Began: noon, UpgradeFrom: "15", UpgradeTo: "18", Image: "postgres:15", Failure: failure,
 	}}
 }
@@ -61,6 +61,7 @@ func TestServiceIsJudgedByItsData(t *testing.T) {
 	v15, v18, stored := postgres("15", home+"/data"), postgres("18", home), postgres("15", home+"/data", withoutFacts)
 	old, upgraded := state{postgres: "15 .\n"}, []swarm.Restore{upgrade(swarm.RestoreDone, "")}
 	undone := []swarm.Restore{{Phase: swarm.RestoreResuming, After: second, Staging: swarm.Staging{Undo: "1"}}}
+	restored := append(upgraded, swarm.Restore{ID: "2", Phase: swarm.RestoreDone})
 	sealed := func(s *swarm.Service) { s.Task.Env = map[string]string{"PGDATA": "(encrypted)"} }
 	for name, tc := range map[string]struct {
 		state         state
@@ -83,6 +84,7 @@ func TestServiceIsJudgedByItsData(t *testing.T) {
 		"undone":               {old, v18, v18, Refused, "Deploy version 15 first"},
 		"revert":               {state{postgres: "18 18/docker\n", restores: upgraded}, v18, v15, TooNew, "volume undo shop/data` before 2027-01-09 12:00"},
 		"rollback to stored":   {state{postgres: "18 18/docker\n", restores: upgraded}, v18, stored, TooNew, "LOSES"},
+		"revert and restore":   {state{postgres: "18 18/docker\n", restores: restored}, v18, v15, TooNew, "volume undo shop/data 1` before"},
 		"late revert":          {state{postgres: "18 18/docker\n"}, v18, v15, TooNew, "older dump"},
 		"new before a report":  {state{"15 .\n", second, upgraded}, v15, v18, Fits, ""},
 		"old before a report":  {state{"15 .\n", second, upgraded}, stored, stored, Unreported, ""},
@@ -118,7 +120,6 @@ func TestOnlyAnInterruptedUpgradeIsRepeated(t *testing.T) {
 
 func TestUndoStopsEachRolloutThatBeganBeforeIt(t *testing.T) {
 	upgraded, undoneAt := upgrade(swarm.RestoreDone, ""), noon.Add(time.Hour)
-	upgraded.ID = "1"
 	for name, tc := range map[string]struct {
 		verdict Verdict
 		aside   string

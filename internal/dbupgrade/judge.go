@@ -237,9 +237,20 @@ func (j Judge) copyOf(id swarm.VolumeID) (swarm.KeptVolume, swarm.VolumeCopy) {
 
 // wayBack says how to get from data that is too new to that of a finding's image.
 func (j Judge) wayBack(f Finding) string {
-	if r, found := Undoable(j.State.RestoresOf(f.Volume)); found && r.Staging.UpgradeFrom == f.To {
-		return fmt.Sprintf("Deploy version %s again, or run `gitswarm volume undo %s` before %s, which LOSES all writes since the upgrade at %s",
-			f.From, j.State.VolumeName(f.Volume).Shown(), utc(KeptUntil(r)), utc(r.Since))
+	var later []string // what each later restore has undone, if anything
+	for _, r := range slices.Backward(j.State.RestoresOf(f.Volume)) {
+		if !hasSwitched(r) {
+			continue
+		}
+		if r.Staging.UpgradeFrom == f.To && !slices.Contains(later, r.ID) {
+			arguments := j.State.VolumeName(f.Volume).Shown()
+			if len(later) > 0 { // without an ID, it would undo a later restore
+				arguments += " " + r.ID
+			}
+			return fmt.Sprintf("Deploy version %s again, or run `gitswarm volume undo %s` before %s, which LOSES all writes since the upgrade at %s",
+				f.From, arguments, utc(KeptUntil(r)), utc(r.Since))
+		}
+		later = append(later, r.Staging.Undo)
 	}
 	return "Deploy version " + f.From + " again, or restore an older dump into a new volume"
 }
