@@ -32,10 +32,14 @@ func (l List) Intact() bool {
 func (c Copy) Readable() bool { return c.Reachable && c.Defect != Lost }
 
 // ForRestore returns the copy that `volume restore` takes: ForBackup while the live data is intact, and otherwise
-// the newest usable copy of any kind.
+// the newest usable copy of any kind. Data that an empty start has replaced is lost too, so its window counts.
 func (l List) ForRestore(now time.Time) (Copy, error) {
 	if l.Intact() {
-		return l.ForBackup(now)
+		backup, err := l.ForBackup(now)
+		if window, exists := l.windowBeforeEmptyStart(backup, now); err == nil && exists {
+			return window, nil
+		}
+		return backup, err
 	}
 	c, err := l.WithoutSeeds().Where(func(c Copy) bool { return c.Kind != Live && c.Defect == Intact }).beforeEmptyStart(now)
 	if err == nil {

@@ -40,6 +40,17 @@ func (s State) windows(volume swarm.VolumeID) (list List) {
 	return list
 }
 
+// windowBeforeEmptyStart returns the newest window that continues a backup, if the volume has recently started
+// empty since that backup.
+func (l List) windowBeforeEmptyStart(backup Copy, now time.Time) (Copy, bool) {
+	startedEmpty := slices.ContainsFunc(l.OfKind(Live), func(live Copy) bool {
+		return live.Stamp.Created.After(backup.Taken) && now.Sub(live.Stamp.Created) <= recoveryWindow
+	})
+	return l.OfKind(Window).Usable().Where(func(c Copy) bool {
+		return startedEmpty && c.Stamp.UID == backup.Stamp.UID && c.Taken.After(backup.Taken)
+	}).Newest()
+}
+
 // At returns the window that covers a moment of the database's clock. With beforeChange, the moment is one of
 // the cluster's clock, and the newest backup that had ended by then will do if no window covers it.
 func (l List) At(point time.Time, beforeChange bool) (Copy, error) {

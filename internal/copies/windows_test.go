@@ -51,6 +51,15 @@ func TestRestoreTakesAWindowOnlyIfTheLiveDataIsLost(t *testing.T) {
 	expectIDs(t, copies.Of(volume, s).Awaiting(1, s), "started empty", "early")
 }
 
+func TestRestoreAfterAnEmptyStartTakesTheWindowOfTheEarlierData(t *testing.T) {
+	s := withWindows()
+	s.Records[0].Stamp = swarm.VolumeStamp{UID: "b", Generation: 1, Created: hour(6), Since: hour(6)}
+	s.Windows[1].Stamp = s.Records[0].Stamp
+	if got, err := copies.Of(volume, s).ForRestore(s.Now); got.ID != "early" {
+		t.Errorf("got %q, %v; want the window from before the empty start", got.ID, err)
+	}
+}
+
 func TestCopyForAMoment(t *testing.T) {
 	skewed := func(s *copies.State) { s.Windows[0].Skews = []continuous.Skew{{Ahead: -time.Hour}} }
 	restoredSite := func(s *copies.State) { // at 8:00, while the former site went on until 9:00
