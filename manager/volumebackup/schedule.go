@@ -114,6 +114,7 @@ func (t *term) beginIfDue(ctx context.Context, s target, volumeOf map[swarm.Serv
 	}
 	replace := s.policy.Dumps() && len(backups) > 0 && lostWithNode(view, backups[len(backups)-1])
 	replace = replace || s.policy.Dumps() && predatesUpgrade(view, s.volume, backups)
+	replace = replace || s.policy.Dumps() && predatesDowngrade(view.RestoresOf(s.volume), backups)
 	if due := plan.due(backups, wait.deployed, now); !replace && (due.IsZero() || due.After(now)) {
 		return nil, nil
 	}
@@ -141,4 +142,14 @@ func (t *term) beginIfDue(ctx context.Context, s target, volumeOf map[swarm.Serv
 	backup := t.newBackup(view, s, from, "")
 	backup.Ended, backup.Problem = backup.Began, blocked.Error()
 	return nil, t.put(ctx, backup)
+}
+
+// predatesDowngrade reports whether a major upgrade was undone after the last attempt at a backup. That dump may
+// be of the newer version, which the older one cannot load.
+func predatesDowngrade(restores []swarm.Restore, backups []swarm.Backup) bool {
+	return len(backups) > 0 && slices.ContainsFunc(restores, func(undo swarm.Restore) bool {
+		undone := func(r swarm.Restore) bool { return r.Staging.UpgradeTo != "" && r.ID == undo.Staging.Undo }
+		since := undo.Phase == swarm.RestoreDone && backups[len(backups)-1].Began.Before(undo.Since)
+		return since && !undo.Staging.Drill && slices.ContainsFunc(restores, undone)
+	})
 }

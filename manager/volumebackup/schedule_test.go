@@ -246,3 +246,18 @@ func TestUnfinishedFirstStartIsNeitherStoppedNorBackedUp(t *testing.T) {
 		})
 	}
 }
+
+func TestDumpIsDueOnceAfterAnUpgradeIsUndone(t *testing.T) {
+	at := time.Unix(1000, 0)
+	restores := []swarm.Restore{
+		{ID: "1", Phase: swarm.RestoreDone, Staging: swarm.Staging{UpgradeTo: "18"}},
+		{ID: "2", Phase: swarm.RestoreDone, Since: at, Staging: swarm.Staging{Undo: "1"}},
+	}
+	before, after := swarm.Backup{Began: at.Add(-time.Minute)}, swarm.Backup{Began: at.Add(time.Minute)}
+	if !predatesDowngrade(restores, []swarm.Backup{before}) || predatesDowngrade(restores, []swarm.Backup{before, after}) {
+		t.Error("want one dump after the undo")
+	}
+	if restores[0].Staging.UpgradeTo = ""; predatesDowngrade(restores, []swarm.Backup{before}) {
+		t.Error("the undo of an ordinary restore needs no dump")
+	}
+}
