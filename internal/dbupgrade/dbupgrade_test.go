@@ -83,7 +83,7 @@ func TestServiceIsJudgedByItsData(t *testing.T) {
 		"two directories":      {state{postgres: "14 a\n15 b\n"}, v15, v18, Refused, "other data"},
 		"undone":               {old, v18, v18, Refused, "Deploy version 15 first"},
 		"revert":               {state{postgres: "18 18/docker\n", restores: upgraded}, v18, v15, TooNew, "volume undo shop/data` before 2027-01-09 12:00"},
-		"rollback to stored":   {state{postgres: "18 18/docker\n", restores: upgraded}, v18, stored, TooNew, "LOSES"},
+		"rollback to stored":   {state{postgres: "18 18/docker\n", restores: upgraded}, v18, stored, TooNew, "again. An undo LOSES"},
 		"revert and restore":   {state{postgres: "18 18/docker\n", restores: restored}, v18, v15, TooNew, "volume undo shop/data 1` before"},
 		"late revert":          {state{postgres: "18 18/docker\n"}, v18, v15, TooNew, "older dump"},
 		"new before a report":  {state{"15 .\n", second, upgraded}, v15, v18, Fits, ""},

@@ -247,8 +247,9 @@ func (j Judge) wayBack(f Finding) string {
 			if len(later) > 0 { // without an ID, it would undo a later restore
 				arguments += " " + r.ID
 			}
-			return fmt.Sprintf("Deploy version %s again, or run `gitswarm volume undo %s` before %s, which LOSES all writes since the upgrade at %s",
-				f.From, arguments, utc(KeptUntil(r)), utc(r.Since))
+			// The loss precedes the command, because status shortens long lines.
+			return fmt.Sprintf("Deploy version %s again. An undo LOSES all writes since the upgrade at %s: run `gitswarm volume undo %s` before %s",
+				f.From, utc(r.Since), arguments, utc(KeptUntil(r)))
 		}
 		later = append(later, r.Staging.Undo)
 	}
