@@ -99,6 +99,17 @@ func TestAWindowIsTheNewestCopyAndIsOfferedAfterALostNode(t *testing.T) {
 	}
 }
 
+func TestAWindowOfAnotherMajorVersionIsNotShownAsRestorable(t *testing.T) {
+	e := newContinuousEstate()
+	e.window(9*time.Hour, time.Minute).Server.Major = "15"
+	for major, want := range map[string]bool{"": true, "15": true, "18": false} {
+		e.db().Image.Major = major
+		if got := e.ProtectionOf(e.Stacks[0])[0].Window; (got != nil) != want {
+			t.Errorf("with version %q: got the window %+v", major, got)
+		}
+	}
+}
+
 func TestPlanSaysWhenContinuousBackupsBeginOrEnd(t *testing.T) {
 	stack := func(service string, keep time.Duration) *swarm.Stack {
 		return &swarm.Stack{Services: []swarm.Service{{Name: service, Backup: &swarm.BackupPolicy{Volume: "data", Continuous: keep}}}}

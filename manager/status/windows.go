@@ -86,9 +86,14 @@ func (p *protected) lastWindow(matches func(continuous.Window) bool) (continuous
 	return continuous.Window{}, false
 }
 
-// newestWindow returns the usable window with the newest data, or nil.
+// newestWindow returns the usable window with the newest data, or nil. One of another major version than the
+// database's cannot be restored.
 func (p *protected) newestWindow() *RecoveryWindow {
-	c, _ := p.list().OfKind(copies.Window).Usable().Newest()
+	c, _ := p.list().OfKind(copies.Window).Usable().Where(func(c copies.Copy) bool {
+		return !slices.ContainsFunc(p.backedUpBy, func(s swarm.Service) bool {
+			return s.Image.Major != "" && s.Image.Major != c.Window.Server.Major
+		})
+	}).Newest()
 	return RecoveryWindowOf(c.Window)
 }
 
