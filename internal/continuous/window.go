@@ -1,7 +1,5 @@
 // Package continuous defines the records of PostgreSQL's continuous backups. It is pure: package archive
 // has their layout in a bucket, and package volumebackup makes and restores them.
-//
-// See DESIGN.md for the design rationale.
 package continuous
 
 import (
