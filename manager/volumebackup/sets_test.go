@@ -225,10 +225,19 @@ func TestStackIsNotRestoredIfAVolumeHasNoBackup(t *testing.T) {
 func TestRemovedPreviewLosesWhatItsRestoreSetAside(t *testing.T) {
 	inShop(t, dumps(), func(c shop) {
 		c.set("n1/1", "production's rows")
-		c.do(store.Command{PutRestore: &swarm.Restore{
+		accept := func(stack store.AcceptStack) {
+			c.do(store.Command{AcceptStacks: &store.AcceptStacks{Stacks: []store.AcceptStack{stack}}})
+		}
+		accept(store.AcceptStack{Name: "pr-1", Head: swarm.Rendered{Content: "preview"}, Preview: &swarm.Preview{}})
+		restore := swarm.Restore{
 			Volume: "pr-1/data", ID: "1", Service: "pr-1/db", Node: "n1", To: "n1", Phase: swarm.RestoreDone,
-			Staging: swarm.Staging{Began: c.Store.Now(), Preview: "its log key"},
-		}})
+			Staging: swarm.Staging{Began: c.Store.Now()},
+		}
+		restore.Staging.Preview = filledPreview(c.Store.View(), restore)
+		c.do(store.Command{PutRestore: &restore})
+		c.advance(3 * restorePollInterval)
+		c.want("while the preview exists", c.get("n1/1"), "production's rows")
+		accept(store.AcceptStack{Name: "pr-1", Removed: true})
 		c.advance(3 * restorePollInterval)
 		c.want("data that was set aside", c.get("n1/1"), "")
 	})
