@@ -203,17 +203,26 @@ func (s *Server) CreateLockedBucket(ctx context.Context, name string) error {
 }
 
 // Keys returns the keys in a bucket that start with prefix.
-func (s *Server) Keys(ctx context.Context, bucket, prefix string) ([]string, error) {
-	var keys []string
+func (s *Server) Keys(ctx context.Context, bucket, prefix string) (keys []string, _ error) {
+	objects, err := s.Objects(ctx, bucket, prefix)
+	for _, object := range objects {
+		keys = append(keys, object.Key)
+	}
+	return keys, err
+}
+
+// Objects describes the objects in a bucket whose keys start with prefix.
+func (s *Server) Objects(ctx context.Context, bucket, prefix string) ([]minio.ObjectInfo, error) {
+	var objects []minio.ObjectInfo
 	for object := range s.Client.ListObjectsIter(ctx, bucket, minio.ListObjectsOptions{Prefix: prefix, Recursive: true}) {
 		if object.Err != nil {
 			return nil, object.Err
 		}
 		if !strings.HasSuffix(object.Key, "/") {
-			keys = append(keys, object.Key)
+			objects = append(objects, object)
 		}
 	}
-	return keys, ctx.Err()
+	return objects, ctx.Err()
 }
 
 // Get returns an object as it is stored.

@@ -9,8 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/minio/minio-go/v7"
-
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
 	"github.com/gitswarm/gitswarm/internal/testutil/seaweed"
 	"github.com/gitswarm/gitswarm/internal/testutil/stats"
@@ -152,11 +150,12 @@ func (b *bench) idleUploads(ctx context.Context, s *site, to bucket) error {
 	if err := sleep.For(ctx, afterLastWrite+period); err != nil {
 		return err
 	}
+	all, err := to.Objects(ctx, seaweed.Bucket, "")
+	if err != nil {
+		return err
+	}
 	var bytes, objects float64
-	for object := range to.Client.ListObjectsIter(ctx, seaweed.Bucket, minio.ListObjectsOptions{Recursive: true}) {
-		if object.Err != nil {
-			return object.Err
-		}
+	for _, object := range all {
 		if strings.Contains(object.Key, "/continuous/") && object.LastModified.After(began) {
 			bytes, objects = bytes+float64(object.Size), objects+1
 		}
