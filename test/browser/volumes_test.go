@@ -55,7 +55,7 @@ func TestVolumeIsRestoredToBeforeAChangeInItsWindow(t *testing.T) {
 
 	v.activateByKeyboard("Restore to before this change: c-29")
 	v.waitText("gitswarm volume restore shop/data --before c-29")
-	v.waitText("if they include those of c-29")
+	v.waitText("revert or fix c-29")
 	v.checkAccessibility("the confirmation")
 	v.do(chromedp.Click(chromedp.CSS("dialog input")), chromedp.Click(chromedp.CSS("dialog .main")))
 	v.waitText("Restoring to before c-29.")
