@@ -55,7 +55,7 @@ const (
 	pingTimeout    = 5 * time.Second
 	connectTimeout = 2 * time.Second
 	maxStreams     = 1000    // of one connection
-	bufferSize     = 4 << 10 // bytes, of each direction of a connection: a manager has thousands
+	bufferSize     = 4 << 10 // bytes to read into: a manager has thousands of connections, which share only write buffers
 
 	// Bytes that may be on their way in one stream or connection. Without a
 	// number of ours gRPC measures what the way can take: by a ping, its answer
@@ -109,7 +109,6 @@ func serveNodes(ctx context.Context, listener net.Listener, services Services) e
 		grpc.InitialWindowSize(windowSize),
 		grpc.InitialConnWindowSize(windowSize),
 		grpc.ReadBufferSize(bufferSize),
-		grpc.WriteBufferSize(bufferSize),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: pingAfter, Timeout: pingTimeout}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: time.Second, PermitWithoutStream: true}),
 	)
