@@ -71,6 +71,8 @@ type ExecRequest struct {
 
 	ReadsAll bool `cbor:"132,keyasint,omitempty"` // with Stdin: exiting with 0 before the end of the input is an error
 
+	Compressed bool `cbor:"134,keyasint,omitempty" json:",omitempty"` // with Stdin: the node decompresses the input with zstd
+
 	// Redact is set if the output may end up in status, events or alerts. The node then sends only its
 	// end, without secrets, when the process exits. With Whole, stdout is data and is left as it is.
 	Redact bool `cbor:"133,keyasint,omitempty" json:",omitempty"`

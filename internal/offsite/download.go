@@ -27,6 +27,9 @@ type GetOptions struct {
 	Decompress bool         // undo PutOptions.Compress
 	Raw        bool         // return the object as it is stored
 	Digest     swarm.Digest // of the output, if it is known
+
+	// KeepCompressed, with Decompress, writes the object's zstd stream. It is still decompressed to verify Digest.
+	KeepCompressed bool
 }
 
 // Get decrypts an object and copies it to the writer. It resumes a download that breaks off. If the
@@ -108,10 +111,14 @@ func (t *Target) readIntact(ctx context.Context, key string, versions history, o
 // read decodes and verifies one version.
 func (t *Target) read(from *download, options GetOptions, to io.Writer) error {
 	output, sum := &errorWriter{to: to}, sha256.New()
-	if to = output; options.Digest != "" {
-		to = io.MultiWriter(output, sum)
+	compressed, plain := io.Discard, io.Writer(output)
+	if options.KeepCompressed {
+		compressed, plain = plain, compressed
 	}
-	err := t.decode(from, options, to)
+	if options.Digest != "" {
+		plain = io.MultiWriter(plain, sum)
+	}
+	err := t.decode(from, options, compressed, plain)
 	if err := cmp.Or(from.err, output.err); err != nil {
 		return err
 	}
@@ -139,7 +146,8 @@ func (w *errorWriter) Write(p []byte) (n int, err error) {
 	return n, w.err
 }
 
-func (t *Target) decode(from io.Reader, options GetOptions, to io.Writer) error {
+// decode writes an object's content to the last writer. If it decompresses that, it also copies the zstd stream.
+func (t *Target) decode(from io.Reader, options GetOptions, compressed, to io.Writer) error {
 	if options.Raw {
 		_, err := io.Copy(to, from)
 		return err
@@ -149,7 +157,7 @@ func (t *Target) decode(from io.Reader, options GetOptions, to io.Writer) error 
 		return err
 	}
 	if options.Decompress {
-		decoder, err := zstd.NewReader(plain, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow))
+		decoder, err := zstd.NewReader(io.TeeReader(plain, compressed), zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow))
 		if err != nil {
 			return err
 		}

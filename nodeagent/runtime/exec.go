@@ -59,7 +59,12 @@ func (r *Runtime) Exec(ctx context.Context, request swarm.ExecRequest, stream Ex
 		stdin: request.Stdin, whole: request.Whole || request.Program, readsAll: request.ReadsAll,
 		stdout: &frameWriter{sender, func(b []byte) swarm.ExecFrame { return swarm.ExecFrame{Stdout: b} }},
 		stderr: &frameWriter{sender, func(b []byte) swarm.ExecFrame { return swarm.ExecFrame{Stderr: b} }},
-		hear:   func(c *command, stdin io.WriteCloser) { hear(stream, c, stdin) },
+		hear: func(c *command, stdin io.WriteCloser) {
+			if request.Compressed {
+				stdin = decompressInto(stdin, cancel)
+			}
+			hear(stream, c, stdin)
+		},
 	})
 	if failed, ok := errors.AsType[*shim.Refusal](err); ok && failed.Code > 0 {
 		code, err = failed.Code, sender.send(swarm.ExecFrame{Stderr: failed.Text(p.what)})

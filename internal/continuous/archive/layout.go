@@ -41,7 +41,12 @@ type Chunk struct {
 const chunkName = "%010d-%010d-%013d-%016X-%16s.zst.age"
 
 // Sum returns the checksum of a chunk's bytes.
-func Sum(data []byte) string { return fmt.Sprintf("%.8x", sha256.Sum256(data)) }
+func Sum(data []byte) string {
+	digest := sha256.Sum256(data)
+	return sumText(digest[:])
+}
+
+func sumText(digest []byte) string { return fmt.Sprintf("%.8x", digest) }
 
 // Key returns the key of a chunk. The keys of a window sort in the order of the log.
 func (c Chunk) Key(w continuous.Window) string {

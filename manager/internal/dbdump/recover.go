@@ -32,7 +32,7 @@ type Recovery struct {
 	// Every commit before From is older than At, and the log ends at To. Both are ends of records.
 	From, To continuous.LSN
 
-	// Base and Log each write a tar archive of files in the data directory.
+	// Base and Log each write a zstd-compressed tar archive of files in the data directory.
 	Base, Log func(context.Context, io.Writer) error
 }
 
@@ -72,6 +72,7 @@ func (r Recovery) Run(ctx context.Context, run Runner, request swarm.ExecRequest
 func feed(ctx context.Context, run Runner, request swarm.ExecRequest, write func(context.Context, io.Writer) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+	request.ReadsAll, request.Compressed = true, true
 	input, output := io.Pipe()
 	var writing sync.WaitGroup
 	writing.Go(func() {

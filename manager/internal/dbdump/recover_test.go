@@ -16,6 +16,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/klauspost/compress/zstd"
+
 	"github.com/gitswarm/gitswarm/internal/continuous"
 	"github.com/gitswarm/gitswarm/internal/continuous/archive"
 	"github.com/gitswarm/gitswarm/internal/offsite"
@@ -124,6 +126,13 @@ func (h *history) upload() {
 
 // run is like the container's, but applies the request's user and variables. Programs may be where only root can read.
 func (h *history) run(ctx context.Context, request swarm.ExecRequest, input io.Reader, output io.Writer) error {
+	if request.Compressed {
+		decoder, err := zstd.NewReader(input, zstd.WithDecoderConcurrency(1))
+		if err != nil {
+			return err
+		}
+		input = decoder
+	}
 	request.Args = slices.Concat([]string{"env"}, request.Env, request.Args)
 	if uid, gid, ok := strings.Cut(request.User, ":"); ok {
 		h.owner = request.User
