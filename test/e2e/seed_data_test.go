@@ -236,7 +236,14 @@ func TestSeededPreviewWithoutRoomLeavesProductionAlone(t *testing.T) {
 			return strings.Contains(state, "not enough disk space")
 		})
 
+		// A node samples its disk every few seconds, and gets no seed while its last sample is low.
+		reportsLowSpace := func() bool {
+			status, _ := s.try("status")
+			return strings.Contains(status, "is low on disk space")
+		}
+		s.until("the node reports its full disk", reportsLowSpace)
 		must(t, ballast.Truncate(0))
+		s.until("the node reports free space", func() bool { return !reportsLowSpace() })
 		s.run(0, "preview", "reset", name)
 		s.waitForPreview(name, "count(*) > 0")
 		s.expectMasked(name + "-shop")
