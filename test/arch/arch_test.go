@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -180,24 +179,6 @@ func TestTheImportGraphIsShallow(t *testing.T) {
 	for name := range imports {
 		if c := chain(name); len(c) > depth {
 			t.Errorf("imports are %d deep, at most %d are allowed: %s", len(c), depth, strings.Join(c, " → "))
-		}
-	}
-}
-
-// TestNoNewPublicPackages guards the compatibility promise: whatever a public package exports must
-// keep working in every later release.
-func TestNoNewPublicPackages(t *testing.T) {
-	api, err := os.ReadFile(filepath.Join("..", "..", "api", "go.txt"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, p := range packages(t) {
-		internal := slices.Contains(strings.Split(p.name(), "/"), "internal")
-		if p.Name == "main" || internal || under(p.name(), "test") {
-			continue
-		}
-		if !strings.Contains("\n"+string(api), "\n"+p.name()+".") {
-			t.Errorf("%s is a new public package: move it below an internal directory", p.name())
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package arch
 
 import (
+	"flag"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -12,6 +13,8 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/testutil/released"
 )
+
+var update = flag.Bool("update", false, "rewrite the files that the tests compare with")
 
 // TestReleasedVariablesStay checks that every environment variable listed in api/environment.txt
 // is still read, so that users' settings keep working after an upgrade.

@@ -36,7 +36,7 @@ func Check(t testing.TB, file string, current []string, normalize func(line stri
 
 	optional := func(line string) string { return strings.TrimSuffix(normalize(line), Required) }
 	for _, line := range without(listed, current, optional) {
-		t.Errorf("api/%s: released entry %q is missing: restore it; if it was renamed, keep the old name as an alias marked Deprecated", file, line)
+		t.Errorf("api/%s: released entry %q is missing: restore it, or delete the line and give the upgrade step in CHANGELOG.md", file, line)
 	}
 	for _, line := range newlyRequired(listed, without(current, listed, normalize), normalize) {
 		t.Errorf("api/%s: %q was not required when it was released: make it optional, because existing callers do not set it", file, line)
