@@ -56,7 +56,10 @@ type NodeCopy struct {
 // Level is what this build knows of the log's commands and of assignments. It grows
 // by one with each release that adds a command or a field of one of them; managers
 // tell each other by NodeDescription.Level.
-const Level = 26
+const Level = 27
+
+// DefaultsLevel is the first data level at which all mounts and their backups are protected by default.
+const DefaultsLevel = 27
 
 // ChangeLevel is the first data level at which changes are stored as records.
 const ChangeLevel = 26
