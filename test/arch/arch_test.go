@@ -24,7 +24,7 @@ var worldly = []string{"os", "net", "net/http", "os/exec", "log", "log/slog", "s
 // types never spread and it can be replaced in one place. "/..." stands for all below.
 var homes = map[string][]string{
 	"github.com/go-git/go-git/v5":            {"gitsync", "gitsync/pack", "gitsync/internal/repack", "internal/util/fsutil/worktree"},
-	"github.com/fsnotify/fsnotify":           {"gitsync", "nodeagent/runtime/tasklog"},
+	"github.com/fsnotify/fsnotify":           {"gitsync", "nodeagent/internal/unwritten", "nodeagent/runtime/tasklog"},
 	"github.com/compose-spec/compose-go/v2":  {"gitsync/compose", "internal/util/envfile"},
 	"github.com/hashicorp/raft":              {"manager/store"},
 	"github.com/hashicorp/raft-wal":          {"manager/store"},
