@@ -1,11 +1,15 @@
 package swarm
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // DefaultStateInterval is the time between backups of the cluster's state if the target sets none.
 const DefaultStateInterval = time.Hour
 
-// StateBackup records the backups of the cluster's own state to one backup target.
+// StateBackup records the backups of the cluster's own state to one backup target. The record of
+// NoBackupTarget describes the copies of a cluster that has none.
 type StateBackup struct {
 	Target    string    `cbor:"1,keyasint,omitempty"`
 	Taken     time.Time `cbor:"2,keyasint,omitzero"`  // of the newest successful backup
@@ -19,6 +23,20 @@ type StateBackup struct {
 	// the target, whether or not they have a backup. It is sorted.
 	Recovering []VolumeID   `cbor:"7,keyasint,omitempty"`
 	Recovery   SiteRecovery `cbor:"9,keyasint,omitzero"`
+
+	// These are set only for NoBackupTarget.
+	Nodes    []NodeID  `cbor:"430,keyasint,omitempty" json:",omitempty"` // the workers that store the newest backup
+	KeySaved bool      `cbor:"431,keyasint,omitempty" json:",omitempty"` // an operator has fetched the cluster's backup key
+	Exported time.Time `cbor:"432,keyasint,omitzero" json:",omitzero"`   // when an operator last wrote the state to a file
+}
+
+// BackupKeySaved reports whether the key of the backups on nodes exists outside the cluster. Every
+// backup of the state contains it.
+func BackupKeySaved(records []StateBackup) bool {
+	return slices.ContainsFunc(records, func(r StateBackup) bool {
+		onTarget := r.Target != NoBackupTarget && !r.Taken.IsZero()
+		return r.KeySaved || !r.Exported.IsZero() || onTarget
+	})
 }
 
 // SiteRecovery records that the whole cluster was restored from a backup target.

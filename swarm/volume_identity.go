@@ -131,6 +131,8 @@ type VolumeReport struct {
 	// Awaited is set by a cluster restore and cleared by the node's next session. Until then, the
 	// node may hold volumes that are newer than the cluster state.
 	Awaited bool `cbor:"3,keyasint,omitempty"`
+	// OfWorker is set with Awaited if the node may have survived. A restore presumes that the managers have not.
+	OfWorker bool `cbor:"430,keyasint,omitempty" json:",omitempty"`
 
 	Aside []AsideCopy `cbor:"4,keyasint,omitempty" json:",omitempty"` // newest first; without empty ones
 }
@@ -250,4 +252,24 @@ func UnrecordedCopies(id VolumeID, nodes []Node, records []KeptVolume) []KeptVol
 // from a backup.
 func (n *Node) AwaitsVolumeReport() bool {
 	return n.Description.Volumes != nil && n.Description.Volumes.Awaited
+}
+
+// AwaitedWorker returns a worker that has not connected since the cluster was restored from a backup.
+func AwaitedWorker(nodes []Node) (Node, bool) {
+	for i := range nodes {
+		if node := &nodes[i]; node.AwaitsVolumeReport() && node.Description.Volumes.OfWorker {
+			return *node, true
+		}
+	}
+	return Node{}, false
+}
+
+// Unconfirmed reports whether a restored cluster cannot tell yet that a volume on the given node has
+// the newest data, and returns a worker that may have newer data. A node that was away does not know
+// whether its volume was restored elsewhere.
+func (v KeptVolume) Unconfirmed(home Node, nodes []Node, epoch Epoch) (Node, bool) {
+	if !home.Returned || !v.Current() || v.Stamp.Epoch == epoch {
+		return Node{}, false
+	}
+	return AwaitedWorker(nodes)
 }
