@@ -89,6 +89,9 @@ type Backup struct {
 	// Second is a complete copy on another target. It takes the place of Offsite if that is lost or its target is removed.
 	Second OffsiteCopy `cbor:"47,keyasint,omitzero" json:",omitzero"`
 
+	// Encrypted is set if the file on Node is encrypted. Size and Digest are always those of the contents.
+	Encrypted bool `cbor:"430,keyasint,omitempty" json:",omitempty"`
+
 	Warning string `cbor:"30,keyasint,omitempty" json:",omitempty"` // what a built-in command could not cover
 
 	Slots SlotSet `cbor:"31,keyasint,omitempty" json:",omitempty"` // the replicas whose data it holds; empty in backups by older builds

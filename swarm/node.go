@@ -42,6 +42,10 @@ type Node struct {
 	// KeepsVolumes is set by `node drain --keep-volumes`, see Service.WaitsFor. It ends with a plain drain,
 	// or once the node is both active and ready: an operator may activate it before it has booted.
 	KeepsVolumes bool `cbor:"320,keyasint,omitempty" json:",omitempty"`
+
+	// Returned is set if the node had been down or restarted when it first connected to a restored
+	// cluster. The original cluster may have replaced its volumes meanwhile; see KeptVolume.Unconfirmed.
+	Returned bool `cbor:"430,keyasint,omitempty" json:",omitempty"`
 }
 
 // NodeCopy is another machine that says it is a node which is there: its disk was

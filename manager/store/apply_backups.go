@@ -76,6 +76,8 @@ type AmendBackup struct {
 	// Size and Tree are those of the archive that an incremental backup was copied to.
 	Size int64        `cbor:"28,keyasint,omitempty"`
 	Tree swarm.Digest `cbor:"29,keyasint,omitempty"`
+
+	Encrypted bool `cbor:"430,keyasint,omitempty"` // describes the file on Node, and is ignored without it
 }
 
 func (ch *change) amendBackup(amend AmendBackup) error {
@@ -84,7 +86,7 @@ func (ch *change) amendBackup(amend AmendBackup) error {
 		return fmt.Errorf("update backup %s of volume %s: %w", amend.ID, amend.Volume, ErrNotFound)
 	}
 	if amend.Node != nil {
-		backup.Node = *amend.Node
+		backup.Node, backup.Encrypted = *amend.Node, amend.Encrypted
 	}
 	if amend.Loss != nil {
 		backup.Failure, backup.Problem = *amend.Loss, amend.Problem

@@ -20,6 +20,14 @@ import (
 // must hold back the stacks that depend on it.
 var since = sync.OnceValue(func() map[string]int {
 	return map[string]int{
+		fieldOf[AmendBackup]("Encrypted"):       swarm.DefaultsLevel,
+		fieldOf[swarm.Backup]("Encrypted"):      swarm.DefaultsLevel,
+		fieldOf[swarm.Node]("Returned"):         swarm.DefaultsLevel,
+		fieldOf[swarm.StateBackup]("Exported"):  swarm.DefaultsLevel,
+		fieldOf[swarm.StateBackup]("KeySaved"):  swarm.DefaultsLevel,
+		fieldOf[swarm.StateBackup]("Nodes"):     swarm.DefaultsLevel,
+		fieldOf[swarm.VolumeReport]("OfWorker"): swarm.DefaultsLevel,
+
 		fieldOf[Command]("PutCluster"):                  2,
 		fieldOf[Command]("RemoveNode"):                  2,
 		fieldOf[Command]("PutToken"):                    2,
