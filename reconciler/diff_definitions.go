@@ -50,7 +50,7 @@ func (s *comparison) withDefinition(sv *service, steps []swarm.Step) []swarm.Ste
 	from.Task, from.Spec, from.Line = want.Task, want.Spec, want.Line
 	from.Env, from.SealedRest = want.Env, want.SealedRest
 	from.UnsetEnv, from.Image.Env = want.UnsetEnv, want.Image.Env // the task spec shows their effect
-	from.Backup, from.Standby = want.Backup, want.Standby
+	from.Backup, from.BackupOptOut, from.Standby = want.Backup, want.BackupOptOut, want.Standby
 	from.BuildID = want.BuildID // the image says whether the result differs
 	if rest := fields(from, want); rest != "" {
 		changed = append(changed, rest)

@@ -23,6 +23,8 @@ var ignoredFields = []string{
 	"Services.BuildID",  // likewise
 	"Services.PreStart", // a service never becomes a step, because their names differ
 
+	"Services.BackupOptOut", // plans describe its effect; see TestPlanDescribesBackupAndStandbyChanges
+
 	"Exposed", "Services.Env", "Services.SealedRest", // describe other fields
 
 	"Services.UnsetEnv", "Services.Image.Env", // together they determine Services.Task.UnsetEnv

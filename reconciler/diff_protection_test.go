@@ -13,10 +13,14 @@ func TestPlanDescribesBackupAndStandbyChanges(t *testing.T) {
 	manual := &swarm.StandbyPolicy{Interval: time.Minute}
 	automatic := &swarm.StandbyPolicy{Interval: time.Minute, MaxDataLoss: 5 * time.Minute}
 	for want, change := range map[string][2]swarm.Service{
-		"":                                   {{Backup: daily, Standby: manual}, {Backup: daily, Standby: manual}},
-		"volume data gets backups: @daily":   {{}, {Backup: daily}},
-		"volume data is NO LONGER backed up": {{Backup: daily}, {}},
-		"backup schedule, target changed":    {{Backup: daily}, {Backup: &swarm.BackupPolicy{Volume: "data", Target: "s3"}}},
+		"":                                 {{Backup: daily, Standby: manual}, {Backup: daily, Standby: manual}},
+		"volume data gets backups: @daily": {{}, {Backup: daily}},
+		"volume data gets only the default backups": {{Backup: daily}, {}},
+		"its volumes are NO LONGER backed up":       {{Backup: daily}, {BackupOptOut: swarm.BackupOptOut{All: true}}},
+		"continuous backups are turned off; its volumes NO LONGER get a recovery point before a migration": {
+			{}, {BackupOptOut: swarm.BackupOptOut{Continuous: true, RecoveryPoints: true}},
+		},
+		"backup schedule, target changed":                                                              {{Backup: daily}, {Backup: &swarm.BackupPolicy{Volume: "data", Target: "s3"}}},
 		"failover to the standby copy is no longer automatic":                                          {{Standby: automatic}, {Standby: manual}},
 		"its volumes NO LONGER have a standby copy":                                                    {{Standby: automatic}, {}},
 		"standby copy every 1m0s; automatic failover to the standby copy with up to 5m0s of data loss": {{}, {Standby: automatic}},

@@ -12,7 +12,7 @@ type BackupPolicy struct {
 	Volume   string        `cbor:"1,keyasint,omitempty"` // volume name within the stack
 	Command  []string      `cbor:"2,keyasint,omitempty"` // runs in the service's container and writes the backup to stdout; if empty, the service is stopped and the volume's files are archived
 	Restore  []string      `cbor:"3,keyasint,omitempty"` // runs in the service's container and reads a backup from stdin
-	Schedule string        `cbor:"4,keyasint,omitempty"` // cron expression; empty means manual backups only
+	Schedule string        `cbor:"4,keyasint,omitempty"` // cron expression; empty means daily
 	TimeZone string        `cbor:"5,keyasint,omitempty"` // time zone of Schedule; empty means UTC
 	Keep     int           `cbor:"6,keyasint,omitempty"` // maximum number of successful backups to retain; 0 means unlimited
 	KeepFor  time.Duration `cbor:"7,keyasint,omitempty"` // maximum age of a backup; 0 means unlimited
@@ -26,10 +26,18 @@ type BackupPolicy struct {
 
 	Mask *MaskPolicy `cbor:"14,keyasint,omitempty" json:",omitempty"` // nil if the data has no masking
 
-	// Continuous is how far back PostgreSQL can be restored to any point in time; 0 means that it cannot.
+	// Continuous is how far back PostgreSQL can be restored to any point in time; 0 selects the default.
 	Continuous time.Duration `cbor:"15,keyasint,omitempty" json:",omitempty"`
-	// BeforeMigrations holds a rollout that runs a migration until the volume has a recovery point.
+	// BeforeMigrations asks for a recovery point before every migration of the stack, even one that does not use the volume.
 	BeforeMigrations bool `cbor:"16,keyasint,omitempty" json:",omitempty"`
+}
+
+// BackupOptOut lists the defaults that a service has turned off for its volumes. Package backuppolicy derives
+// the policy that applies from it and from BackupPolicy.
+type BackupOptOut struct {
+	All            bool `cbor:"1,keyasint,omitempty" json:",omitempty"` // backup: false
+	Continuous     bool `cbor:"2,keyasint,omitempty" json:",omitempty"` // continuous: false
+	RecoveryPoints bool `cbor:"3,keyasint,omitempty" json:",omitempty"` // before_migrations: false
 }
 
 // MaskPolicy removes what other environments must not see from a scratch copy of a backup.
@@ -75,7 +83,7 @@ type Backup struct {
 	Digest  Digest    `cbor:"9,keyasint,omitempty"`
 	Problem string    `cbor:"10,keyasint,omitempty"` // why the backup failed; empty on success
 	By      string    `cbor:"11,keyasint,omitempty"` // user who requested it; empty for a scheduled backup
-	Files   bool      `cbor:"12,keyasint,omitempty"` // file-level backup; the volume must not be used while it runs
+	Files   bool      `cbor:"12,keyasint,omitempty"` // file-level backup; see StopsServices
 	Tree    Digest    `cbor:"13,keyasint,omitempty"` // with Files: digest of the names, contents and attributes
 
 	Stamp VolumeStamp `cbor:"160,keyasint,omitzero"`                    // the volume's stamp; see Identity
@@ -100,7 +108,25 @@ type Backup struct {
 	// Temporary marks a backup that is only taken to fill another stack, and deleted soon afterwards. No
 	// service is stopped for it, so its files may not fit each other.
 	Temporary bool `cbor:"61,keyasint,omitempty" json:",omitempty"`
+
+	Kind BackupKind `cbor:"410,keyasint,omitempty" json:",omitempty"`
+	// Live marks an archive of a crash-consistent snapshot, which was taken while the services ran.
+	Live bool `cbor:"411,keyasint,omitempty" json:",omitempty"`
 }
+
+// BackupKind says why a backup was made. Each kind has its own retention. It is empty for a backup on a schedule
+// that the Compose file sets, and for all backups from before DefaultsLevel.
+type BackupKind string
+
+// The kinds of backup.
+const (
+	DefaultBackup BackupKind = "default"        // on a schedule that nobody asked for, so it gives way to other work
+	ManualBackup  BackupKind = "manual"         // on request
+	RecoveryPoint BackupKind = "recovery-point" // before a migration or a change of major version
+)
+
+// StopsServices reports whether the volume must not be used while the backup runs.
+func (b Backup) StopsServices() bool { return b.Files && !b.Temporary && !b.Live }
 
 // BackupFailure classifies a failed backup. It is empty for any other cause.
 type BackupFailure string
@@ -108,7 +134,7 @@ type BackupFailure string
 // The kinds of failure.
 const (
 	BackupCanceled    BackupFailure = "canceled"
-	BackupInterrupted BackupFailure = "interrupted" // by a leader change
+	BackupInterrupted BackupFailure = "interrupted" // by a leader change, or by work that a DefaultBackup gave way to
 	BackupTimedOut    BackupFailure = "timeout"
 	BackupNoSpace     BackupFailure = "no-space" // on Backup.Node
 )
@@ -132,6 +158,8 @@ const (
 	ForgetAside  BackupTask = "forget"    // delete the contents that were set aside
 
 	PackInUse BackupTask = "pack in use" // stream an archive of the volume although containers mount it
+	PackLive  BackupTask = "pack live"   // stream an archive of a crash-consistent snapshot of the volume
+	FindFiles BackupTask = "find files"  // report a VolumeFrame.Size above 0 if the volume is not empty
 
 	MeasureBackups BackupTask = "measure"        // report the bytes that backups may still use, as VolumeFrame.Free
 	StoreManifest  BackupTask = "store manifest" // store BackupRequest.Manifest with a backup file

@@ -131,7 +131,7 @@ func (c *conversion) service(from types.ServiceConfig) (swarm.Service, error) {
 		c.warn(at, rule, from.Name, "%s", text)
 	})
 	service.Task = task
-	service.Backup = c.backup(from, task.Mounts)
+	service.Backup, service.BackupOptOut = c.backup(from, task.Mounts)
 	if err := c.readMask(from.Name, service.Backup); err != nil {
 		return swarm.Service{}, err
 	}

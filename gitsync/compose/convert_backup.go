@@ -11,19 +11,14 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// backup parses a service's x-gitswarm.backup. It returns nil if the service has no backup policy.
-func (c *conversion) backup(from types.ServiceConfig, mounts []swarm.Mount) *swarm.BackupPolicy {
+// backup parses a service's x-gitswarm.backup. The policy is nil if the key is absent or only turns defaults off.
+func (c *conversion) backup(from types.ServiceConfig, mounts []swarm.Mount) (*swarm.BackupPolicy, swarm.BackupOptOut) {
 	value, present := c.extension("services."+from.Name+".x-gitswarm", from.Extensions)["backup"]
 	if !present {
-		return nil
+		return nil, swarm.BackupOptOut{}
 	}
 	const prefix = "x-gitswarm.backup"
-	keys, ok := value.(map[string]any)
-	if !ok {
-		c.refuseKey(from.Name, prefix, "must be a mapping, such as {schedule: \"15 3 * * *\"}")
-		return nil
-	}
-	return backup.Read(keys, mounts, func(key, format string, args ...any) {
+	return backup.Read(value, mounts, func(key, format string, args ...any) {
 		if key != "" {
 			key = "." + key
 		}

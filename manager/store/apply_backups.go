@@ -32,7 +32,7 @@ func (ch *change) putBackup(next swarm.Backup) error {
 		return fmt.Errorf("put backup %s of volume %s: already finished: %w", next.ID, next.Volume, ErrStale)
 	}
 	put(ch.txn, tableBackups, next)
-	if next.Files && !next.Temporary {
+	if next.StopsServices() {
 		ch.setHeld(next.Volume, next.From, next.Ended.IsZero())
 	}
 	ch.markOwner(next.Volume)

@@ -123,7 +123,7 @@ func (ch *change) dataAvailable(r swarm.Restore) bool {
 
 // holdCopies locks or unlocks the copies that a restore replaces.
 func (ch *change) holdCopies(r swarm.Restore, held bool) {
-	archiving := func(b swarm.Backup) bool { return b.Files && !b.Temporary && b.Ended.IsZero() } // such a backup releases the volume itself
+	archiving := func(b swarm.Backup) bool { return b.StopsServices() && b.Ended.IsZero() } // such a backup releases the volume itself
 	if !held && slices.ContainsFunc(list[swarm.Backup](ch.txn, tableBackups, byIDPrefix, backupKey(r.Volume, "")), archiving) {
 		return
 	}

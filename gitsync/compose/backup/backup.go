@@ -5,6 +5,7 @@ package backup
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,7 +23,7 @@ const (
 	maxKeep     = 1000
 	maxKeepFor  = 10_000 * 24 * time.Hour
 
-	databaseSchedule = "@daily" // default schedule of a policy with a type
+	databaseSchedule = "@daily" // stored for a policy with a type; package backuppolicy gives it to the others
 )
 
 // parser holds a mapping and the callback that reports errors. Keys are relative to the mapping.
@@ -31,10 +32,28 @@ type parser struct {
 	refuse func(key, format string, args ...any)
 }
 
-// Read parses the backup mapping of a service with the given mounts. It calls refuse for each
-// invalid key.
-func Read(keys map[string]any, mounts []swarm.Mount, refuse func(key, format string, args ...any)) *swarm.BackupPolicy {
+// Read parses the backup key of a service with the given mounts. It calls refuse for each invalid key.
+// A value that only turns defaults off has no policy, so it applies to all volumes of the service.
+func Read(value any, mounts []swarm.Mount, refuse func(key, format string, args ...any)) (*swarm.BackupPolicy, swarm.BackupOptOut) {
+	keys, isMapping := value.(map[string]any)
+	if !isMapping {
+		text := fmt.Sprint(value)
+		if !boolean.IsFalse(text) && !boolean.IsTrue(text) {
+			refuse("", `must be false, or a mapping such as {schedule: "15 3 * * *"}`)
+		}
+		return nil, swarm.BackupOptOut{All: boolean.IsFalse(text)}
+	}
 	r := parser{keys, refuse}
+	optOut := swarm.BackupOptOut{Continuous: r.disabled("continuous"), RecoveryPoints: r.disabled("before_migrations")}
+	setsPolicy := func(key string) bool { return key != "continuous" && key != "before_migrations" || !r.disabled(key) }
+	if len(keys) > 0 && !slices.ContainsFunc(slices.Collect(maps.Keys(keys)), setsPolicy) {
+		return nil, optOut
+	}
+	return r.policy(mounts), optOut
+}
+
+func (r parser) policy(mounts []swarm.Mount) *swarm.BackupPolicy {
+	keys, refuse := r.keys, r.refuse
 	policy := &swarm.BackupPolicy{
 		Volume: r.volume(mounts), Command: r.command("command"), Restore: r.command("restore"),
 		Schedule: r.text("schedule"), TimeZone: r.text("time_zone"),
@@ -50,12 +69,8 @@ func Read(keys map[string]any, mounts []swarm.Mount, refuse func(key, format str
 	} else if len(policy.Command) == 0 && len(policy.Restore) > 0 {
 		refuse("restore", "requires command:, whose output it restores; omit both to back up the volume's files")
 	}
-	if policy.Schedule != "" {
-		if err := cron.Validate(policy.Schedule, policy.TimeZone); err != nil {
-			refuse("schedule", "%v", err)
-		}
-	} else if policy.TimeZone != "" {
-		refuse("time_zone", "requires a schedule")
+	if err := cron.Validate(cmp.Or(policy.Schedule, databaseSchedule), policy.TimeZone); err != nil {
+		refuse("schedule", "%v", err)
 	}
 	r.retention(policy)
 	r.offsite(policy)
@@ -155,6 +170,9 @@ func (r parser) mapping(key string) (parser, bool) {
 func (r parser) enabled(key string) bool {
 	return r.keys[key] != nil && !boolean.IsFalse(fmt.Sprint(r.keys[key]))
 }
+
+// disabled reports whether a key is set to false.
+func (r parser) disabled(key string) bool { return r.keys[key] != nil && !r.enabled(key) }
 
 // flag returns the value of a boolean key.
 func (r parser) flag(key string) bool {

@@ -16,7 +16,7 @@ var data = swarm.Mount{Kind: swarm.MountVolume, Source: "data", Target: "/data"}
 
 func read(keys map[string]any, mounts ...swarm.Mount) (*swarm.BackupPolicy, []string) {
 	var problems []string
-	policy := backup.Read(keys, mounts, func(key, format string, args ...any) {
+	policy, _ := backup.Read(keys, mounts, func(key, format string, args ...any) {
 		problems = append(problems, strings.TrimSpace(key+" "+fmt.Sprintf(format, args...)))
 	})
 	return policy, problems
@@ -96,6 +96,20 @@ func TestFailoverCanBeTurnedOff(t *testing.T) {
 		})
 		if (policy != nil) != standby || standby && policy.MaxDataLoss != 0 {
 			t.Errorf("standby %v: got %+v", standby, policy)
+		}
+	}
+}
+
+func TestTurningDefaultsOffNeedsNoVolumeAndDeclaresNoPolicy(t *testing.T) {
+	for want, value := range map[swarm.BackupOptOut]any{
+		{}:                                       true,
+		{All: true}:                              false,
+		{RecoveryPoints: true}:                   map[string]any{"before_migrations": false},
+		{Continuous: true, RecoveryPoints: true}: map[string]any{"before_migrations": "false", "continuous": false},
+	} {
+		policy, got := backup.Read(value, nil, func(key, format string, _ ...any) { t.Errorf("%v: %s: %s", value, key, format) })
+		if policy != nil || got != want {
+			t.Errorf("%v: got %+v and %+v", value, policy, got)
 		}
 	}
 }
