@@ -110,6 +110,7 @@ type Service struct {
 	Names         []string          `cbor:"32,keyasint,omitempty"`  // further ones, on all its networks; sorted
 	Stopping      Stopping          `cbor:"60,keyasint,omitzero"`   // where that is not as Task says, which is what runs
 	Backup        *BackupPolicy     `cbor:"130,keyasint,omitempty"`
+	BackupOptOut  BackupOptOut      `cbor:"410,keyasint,omitzero" json:",omitzero"`
 	Standby       *StandbyPolicy    `cbor:"132,keyasint,omitempty"`
 	OnChange      OnChange          `cbor:"140,keyasint,omitzero"`  // x-gitswarm.on_change
 	Schedule      Schedule          `cbor:"131,keyasint,omitzero"`  // x-gitswarm.schedule

@@ -393,6 +393,10 @@ var since = sync.OnceValue(func() map[string]int {
 
 		fieldOf[swarm.Staging]("Open"): swarm.ChangeLevel,
 
+		fieldOf[swarm.Backup]("Kind"):          swarm.DefaultsLevel,
+		fieldOf[swarm.Backup]("Live"):          swarm.DefaultsLevel,
+		fieldOf[swarm.Service]("BackupOptOut"): swarm.DefaultsLevel,
+
 		fieldOf[swarm.Backup]("Set"):            swarm.ChangeLevel,
 		fieldOf[swarm.Backup]("Temporary"):      swarm.ChangeLevel,
 		fieldOf[swarm.Staging]("Set"):           swarm.ChangeLevel,
