@@ -82,6 +82,7 @@ func checks() []check {
 		// Resolve and policy.
 		each((*renderer).resolve),
 		each((*renderer).checkPolicy),
+		each((*renderer).addImplicitVolumes),
 		(*renderer).resolveVolumes,
 		(*renderer).guardGenerated,
 		each((*renderer).storeContent),

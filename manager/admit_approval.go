@@ -103,7 +103,7 @@ func (c *candidate) member() member {
 	if subject := c.approvalSubject(); subject != "" {
 		m.content = subject
 	} else if c.head.Unbuilt {
-		stack := *c.stack
+		stack := c.stack.WithoutImplicitVolumes()
 		stack.Builds = nil
 		if data, err := codec.Encode(&stack); err == nil {
 			m.content = swarm.Digest(fmt.Sprintf("sha256:%x", sha256.Sum256(data)))

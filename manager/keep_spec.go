@@ -39,7 +39,7 @@ func keepSpec(service *swarm.Service, before []*swarm.Stack) (bool, error) {
 			service.Stopping = stopping
 		}
 		files := service.Task.Files
-		service.Task, service.Spec = prev.Task, prev.Spec
+		service.Task, service.Spec = prev.Task.WithImplicitVolumes(service.Task.ImplicitVolumes()), prev.Spec
 		if externalRenamed(files, prev.Task.Files) {
 			service.Task.Files = files
 		}
@@ -74,6 +74,7 @@ func externalRenamed(files, prev []swarm.File) bool {
 
 // containerOf encodes spec without the fields that do not affect a running container.
 func containerOf(spec swarm.TaskSpec) ([]byte, error) {
+	spec = spec.WithoutImplicitVolumes()
 	spec.StopSignal, spec.StopGrace = "", 0
 	spec.Files = slices.Clone(spec.Files)
 	for i := range spec.Files {

@@ -269,6 +269,10 @@ func (r *renderer) abandonedData(ctx context.Context, p *proposal, stack *swarm.
 			case mount.Kind == swarm.MountBind && slices.Contains(service.DataPaths(), mount.Target):
 				names = append(names, mount.Source)
 			case mount.Kind != swarm.MountVolume || mount.Source == "" || takenOver(id, mount.Target):
+			case mount.Implicit != 0:
+				for _, id := range writtenVolumes(p.view, stack.Name, mount) {
+					names = append(names, p.view.VolumeName(id).Shown())
+				}
 			case p.view.VolumeOwner(id) == stack.Name || slices.Contains(service.DataPaths(), mount.Target):
 				names = append(names, p.view.VolumeName(id).Shown())
 			}

@@ -242,7 +242,7 @@ func (r *renderer) checkHolds(ctx context.Context, p *proposal, c *candidate) {
 	}
 	c.warnOfSplitData(view)
 	c.holdForApplied()
-	c.checkAnonymousVolumes()
+	c.checkImplicitVolumes()
 }
 
 // place returns the position of a service's key in the Compose file.

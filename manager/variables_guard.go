@@ -135,7 +135,7 @@ func (c *candidate) dataIn(view *store.View, service swarm.Service, mount swarm.
 		return "its data in " + mount.Source
 	case mount.Kind != swarm.MountVolume || mount.ReadOnly:
 		return ""
-	case mount.Source == "":
+	case !mount.Named():
 		if _, runs := c.before.Service(service.Name); runs || c.fromDocker {
 			return "the anonymous volume at " + mount.Target
 		}

@@ -18,10 +18,8 @@ type volumeCommands interface {
 	CreateVolume(ctx context.Context, name string, node swarm.NodeID, opts map[string]string, by string) (swarm.KeptVolume, error)
 	MustStop(ctx context.Context, node swarm.NodeID) []string
 	DrainKeepingVolumes(ctx context.Context, node swarm.NodeID, by string) error
-	PlanKeptVolumes(ctx context.Context, node swarm.NodeID, stops []string) []string
 	KeepRunning(ctx context.Context, node swarm.NodeID, stops []string) []string
 	LeftBehind(ctx context.Context, node swarm.NodeID, stops []string) []string
-	AnonymousVolumesOn(ctx context.Context, node swarm.NodeID) (all, stuck []string)
 	PlanDrainMoves(ctx context.Context, node swarm.NodeID, avoid []swarm.NodeID, stops []string) (moves, remaining []string)
 	MoveVolumesOff(ctx context.Context, node swarm.NodeID, by string) (lines []string)
 	CancelDrainMoves(ctx context.Context, node swarm.NodeID, by string) error

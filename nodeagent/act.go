@@ -86,7 +86,7 @@ func (w *worker) fetch(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	spec = spec.OfRun()
+	spec = spec.OfRun().WithImplicitVolumes(w.task.Implicit)
 	if running {
 		w.fetched(&spec, nil, task)
 		return nil
@@ -174,7 +174,7 @@ func (w *worker) pulled(percent int) {
 func (w *worker) fetched(spec *swarm.TaskSpec, files map[swarm.Digest][]byte, of swarm.AssignedTask) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.spec, w.specAt, w.files = spec, reloadNumber(of), files
+	w.spec, w.specAt, w.files = new(spec.WithImplicitVolumes(w.task.Implicit)), reloadNumber(of), files
 	w.seen.Fetched, w.seen.Check = true, spec.Health
 	if spec.Leased { // an adopted container whose spec was not on disk
 		poke(w.agent.leaseWanted)

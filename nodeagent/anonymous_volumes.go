@@ -3,8 +3,6 @@ package nodeagent
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 
 	"github.com/gitswarm/gitswarm/nodeagent/converge"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime"
@@ -26,44 +24,6 @@ func (a *Agent) saveAnonymousVolumes(ctx context.Context, c runtime.Container) {
 	if err := a.runtime.SaveAnonymousVolumes(ctx, c); err != nil {
 		a.log.Error("failed to save the data in a container's image volumes", "task", c.ID, "err", err)
 	}
-}
-
-// measureLineage returns the size of a lineage's anonymous volumes, or zero if they have no files. If an
-// earlier release created its only container, the data is taken out of that container once it has exited.
-// Until then, it counts as not empty.
-func (a *Agent) measureLineage(ctx context.Context, id swarm.TaskID) (int64, error) {
-	if a.runtime.copies == nil {
-		return 0, nil
-	}
-	size, err := a.runtime.copies.MeasureLineage(ctx, id)
-	if !errors.Is(err, runtime.ErrNoLineage) {
-		return size, err
-	}
-	a.mu.Lock()
-	w := a.workers[id]
-	a.mu.Unlock()
-	if w == nil {
-		return 0, nil
-	}
-	w.mu.Lock()
-	state, spec, task := w.seen.Container, w.spec, w.task
-	w.mu.Unlock()
-	switch {
-	case state == converge.Running:
-		return 1, nil
-	case state != converge.Exited:
-		return 0, nil
-	case spec == nil:
-		return 0, fmt.Errorf("read the anonymous volumes of %s: its definition is not on the node", id)
-	}
-	c := runtime.Container{ID: id, Spec: *spec, SpecDigest: task.Spec, Service: task.Service, Slot: task.Slot, Lineage: id}
-	if err := a.runtime.SaveAnonymousVolumes(ctx, c); err != nil {
-		return 0, err
-	}
-	if size, err = a.runtime.copies.MeasureLineage(ctx, id); errors.Is(err, runtime.ErrNoLineage) {
-		return 0, nil
-	}
-	return size, err
 }
 
 // pruneAnonymousVolumes deletes the anonymous volumes of the lineages that have no task left.

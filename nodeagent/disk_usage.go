@@ -60,7 +60,7 @@ func (a *Agent) measureData(ctx context.Context) []datasize.Item {
 
 	copies, _ := store.Inspect(nil) // their sizes are then unknown
 	for _, c := range copies {
-		if _, anonymous := swarm.LineageOf(c.Volume); !c.Promoted && !anonymous && !c.Taken.IsZero() {
+		if !c.Promoted && !c.Taken.IsZero() {
 			add(swarm.DataStandby, c.Volume, a.runtime.copies.StandbyDir())
 			items[len(items)-1].Size = c.Size
 		}
@@ -75,7 +75,7 @@ func (a *Agent) anonymousDirs() (items []datasize.Item) {
 		w.mu.Lock()
 		service, lineage := w.task.Service, lineageOf(w.task)
 		w.mu.Unlock()
-		dir, _ := a.runtime.copies.VolumePath(swarm.LineageVolume(lineage)) // fails only for a named volume
+		dir := a.runtime.copies.LineageDir(lineage)
 		if _, err := os.Lstat(dir); err == nil && lineage != "" && !slices.Contains(dirs[service], dir) {
 			dirs[service] = append(dirs[service], dir)
 		}

@@ -88,8 +88,9 @@ type volumeCopies interface {
 	volumesync.Volumes
 	StandbyDir() string
 	EachDataDir(visit func(kind swarm.DataKind, id swarm.VolumeID, dir string))
-	MeasureLineage(context.Context, swarm.TaskID) (int64, error)
-	RetireLineage(context.Context, swarm.TaskID) error
+	LineageDir(swarm.TaskID) string
+	ExamineVolumes(context.Context, swarm.TaskID, []swarm.Mount) (swarm.Writes, error)
+	FirstWrites() <-chan struct{}
 	CheckUnused(context.Context, swarm.VolumeID) error
 	WhileFrozen(ctx context.Context, volumes []swarm.VolumeID, readOnly func(swarm.TaskID) bool, limit time.Duration,
 		capture func(context.Context) error) (time.Duration, error)

@@ -196,6 +196,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	group.Go(func() error { return a.runImageGC(ctx) })
 	group.Go(func() error { return a.watchOOMKills(ctx) })
 	group.Go(func() error { return a.watchStrayData(ctx) })
+	group.Go(func() error { return a.watchFirstWrites(ctx) })
 	group.Go(func() error { return a.keepVolumeStamps(ctx) })
 	group.Go(func() error { return a.runStandbyCleanup(ctx) })
 	group.Go(func() error { return a.watchFullDisk(ctx) })

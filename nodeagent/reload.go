@@ -52,7 +52,7 @@ func (w *worker) reload(ctx context.Context) error {
 		return nil
 	}
 	w.agent.log.Info("task files reloaded", "task", w.id, "files", len(files), "signal", task.Reload.Signal)
-	w.spec, w.specAt, w.reloaded = &spec, task.Reload.Number, time.Now()
+	w.spec, w.specAt, w.reloaded = new(spec.WithImplicitVolumes(w.task.Implicit)), task.Reload.Number, time.Now()
 	w.seen.Fetched, w.seen.Check, w.seen.Health = true, spec.Health, converge.Health{}
 	w.seen.Reload = task.Reload.Number
 	return w.agent.keep.saveTask(kept{Task: task, Networks: w.networks, Status: w.seen.Last})

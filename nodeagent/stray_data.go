@@ -36,8 +36,7 @@ func (a *Agent) watchStrayData(ctx context.Context) error {
 	return nil
 }
 
-// checkStrayData examines a container if that is due. Except for a database, a finding is reported only when
-// it is made twice in a row, so that short-lived files cost no Raft entries.
+// checkStrayData examines a container if that is due.
 func (w *worker) checkStrayData(ctx context.Context, last strayCheck) (next strayCheck, watched bool) {
 	w.mu.Lock()
 	watched = w.task.Startup.Protected && w.spec != nil && w.seen.Container == converge.Running
@@ -48,7 +47,7 @@ func (w *worker) checkStrayData(ctx context.Context, last strayCheck) (next stra
 	}
 	var named []string
 	for _, mount := range spec.Mounts {
-		if mount.Kind == swarm.MountVolume && mount.Source != "" && !mount.ReadOnly {
+		if mount.Named() && !mount.ReadOnly {
 			named = append(named, path.Clean(mount.Target))
 		}
 	}
@@ -61,8 +60,7 @@ func (w *worker) checkStrayData(ctx context.Context, last strayCheck) (next stra
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	settled := found.Database || found == last.found && !last.next.IsZero()
-	if settled && w.seen.Container == converge.Running && found != w.seen.Last.Stray {
+	if w.seen.Container == converge.Running && found != w.seen.Last.Stray {
 		w.seen.Stray = &found
 		poke(w.wake)
 	}

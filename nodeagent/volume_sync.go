@@ -99,7 +99,7 @@ func (a *Agent) answerSync(ctx context.Context, manager *syncStream, request swa
 	case swarm.StandbyRemove:
 		err = store.Remove(ctx, volumes, false)
 	case swarm.StandbyRetire:
-		err = a.retire(ctx, store, volumes)
+		err = store.Remove(ctx, volumes, true)
 	default:
 		err = fmt.Errorf("unknown standby action %q: run `gitswarm cluster upgrade`", request.Action)
 	}
@@ -107,16 +107,6 @@ func (a *Agent) answerSync(ctx context.Context, manager *syncStream, request swa
 		response = swarm.SyncFrame{Error: classifySyncError(err, request.Sync)}
 	}
 	return manager.send(response)
-}
-
-// retire sets standby copies aside, or starts the retention of anonymous volumes that have moved away.
-func (a *Agent) retire(ctx context.Context, store *volumesync.Store, volumes []swarm.VolumeID) error {
-	if len(volumes) == 1 {
-		if lineage, anonymous := swarm.LineageOf(volumes[0]); anonymous {
-			return a.runtime.copies.RetireLineage(ctx, lineage)
-		}
-	}
-	return store.Remove(ctx, volumes, true)
 }
 
 func classifySyncError(err error, sync swarm.VolumeSync) *swarm.SyncError {
@@ -190,10 +180,6 @@ func (a *Agent) syncSource(sync swarm.VolumeSync) volumesync.Source {
 // Such data must not replace a good copy.
 func (a *Agent) sourceStamps(volumes []swarm.VolumeID) (stamps []swarm.VolumeStamp, err error) {
 	for _, id := range volumes {
-		if _, anonymous := swarm.LineageOf(id); anonymous {
-			stamps = append(stamps, swarm.VolumeStamp{})
-			continue
-		}
 		want, disk, exists, err := a.inspectVolume(id)
 		if want.ID == "" {
 			// A new stamp is not assigned during a file backup. A copy without one could not be promoted.

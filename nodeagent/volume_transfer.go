@@ -4,7 +4,9 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"errors"
 	"io"
+	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/wire"
@@ -22,13 +24,9 @@ const progressInterval = 64 << 20
 func (a *Agent) serveVolume(ctx context.Context, up wire.Attached, request swarm.VolumeRequest, frames <-chan wire.DownFrame) error {
 	volumes := a.runtime
 	send := func(frame swarm.VolumeFrame) error { return up.Send(&wire.UpFrame{Volume: &frame}) }
-	switch lineage, anonymous := swarm.LineageOf(request.Volume); {
-	case request.Measure && anonymous:
-		size, err := a.measureLineage(ctx, lineage)
-		if err != nil {
-			return err
-		}
-		return send(swarm.VolumeFrame{Size: size})
+	switch {
+	case strings.HasPrefix(string(request.Volume), ".anonymous/"): // a size of zero would make that leader give up the data
+		return errors.New("anonymous volumes cannot move until the managers are upgraded; run `gitswarm cluster upgrade`")
 	case request.Measure:
 		size, free, err := volumes.MeasureVolume(ctx, request.Volume)
 		if err != nil {

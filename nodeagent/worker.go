@@ -79,12 +79,13 @@ func (w *worker) run(ctx context.Context) {
 	defer time.AfterFunc(preparingDelay, w.reportSlowPreparation).Stop()
 	w.watchFirstStart(w.first)
 	for {
+		w.examineNewVolumes(ctx)
 		verb, status, say := w.decide()
 		if say && verb == converge.Start && status == (swarm.TaskStatus{State: swarm.TaskPrepared}) {
 			w.persist(status)
 			time.AfterFunc(preparingDelay, w.reportSlowStart)
 		} else if say {
-			w.report(w.withOutput(ctx, w.withFinalFiles(ctx, status)))
+			w.report(w.withOutput(ctx, w.withFinalWrites(ctx, w.withFinalFiles(ctx, status))))
 		}
 		if verb == converge.Forget && w.agent.forget(w) {
 			return
@@ -219,6 +220,9 @@ func (w *worker) save(k kept) error {
 func (w *worker) assign(task swarm.AssignedTask, networks []swarm.AssignedNetwork) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if w.spec != nil && len(task.Implicit) != len(w.task.Implicit) {
+		w.spec = new(w.spec.WithImplicitVolumes(task.Implicit))
+	}
 	w.known, w.want, w.task, w.gone = true, &task, task, 0
 	if len(networks) > 0 {
 		w.networks = networks

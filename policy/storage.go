@@ -81,6 +81,9 @@ func StorageRisks(before, after *swarm.Stack, storage Storage) []swarm.Risk {
 			if unchanged := stays && shows(now, mount) && !covers(now, mount); !writesVolume || unchanged {
 				continue
 			}
+			if mount.Implicit != 0 && stays && carriesOver(old, now, mount) {
+				continue
+			}
 			if !stays && (kept(after, mount) || storage.Continued(mount)) {
 				continue
 			}
@@ -120,6 +123,18 @@ func StorageRisks(before, after *swarm.Stack, storage Storage) []swarm.Risk {
 	}
 	slices.SortFunc(why, func(a, b swarm.Risk) int { return cmp.Compare(a.Text, b.Text) })
 	return slices.Compact(why)
+}
+
+// carriesOver reports whether a service keeps the files of an implicit volume that it no longer mounts: they
+// are copied into a named volume, or its image is not built yet and may declare the volume again. Of several
+// replicas, only one would be copied.
+func carriesOver(old, now swarm.Service, implicit swarm.Mount) bool {
+	cover := now.Task.CoverOf(implicit.Target)
+	if cover.Mount == nil {
+		return cover.File == nil && now.BuildID != "" && now.Image.Manifest == ""
+	}
+	copied := slices.ContainsFunc(Inherited(old, now), func(m swarm.Mount) bool { return m.Target == cover.Mount.Target })
+	return copied && old.Replicas <= 1
 }
 
 // databaseDirectories returns the bind mounts in which a service's image declares that it keeps data.
@@ -169,11 +184,11 @@ func (s Storage) becomesVolume(stack *swarm.Stack, dir, volume swarm.Mount) bool
 func Inherited(old, now swarm.Service) []swarm.Mount {
 	var mounts []swarm.Mount
 	for _, mount := range now.Task.Mounts {
-		if mount.Kind != swarm.MountVolume || mount.Source == "" || mount.ReadOnly || mount.NoCopy || mount.Subpath != "" && !mount.MakeSubpath {
+		if !mount.Named() || mount.ReadOnly || mount.NoCopy || mount.Subpath != "" && !mount.MakeSubpath {
 			continue
 		}
 		cover := old.Task.CoverOf(mount.Target)
-		had := cover.Mount != nil && !cover.Mount.Anonymous() ||
+		had := cover.Mount != nil && !cover.Mount.Anonymous() && cover.Mount.Implicit == 0 ||
 			slices.ContainsFunc(old.Task.Mounts, func(m swarm.Mount) bool { return m.Kind == swarm.MountVolume && m.Source == mount.Source })
 		if !had || leavesWorkTree(old, now, mount) {
 			mounts = append(mounts, mount)
@@ -188,19 +203,6 @@ func leavesWorkTree(old, now swarm.Service, volume swarm.Mount) bool {
 	return !slices.ContainsFunc(now.Task.Mounts, func(m swarm.Mount) bool { return m.WorkTree }) &&
 		!slices.ContainsFunc(old.Task.Mounts, func(m swarm.Mount) bool { return m.Kind == swarm.MountVolume && m.Source == volume.Source }) &&
 		slices.ContainsFunc(old.Task.Mounts, func(m swarm.Mount) bool { return m.WorkTree && !m.ReadOnly && m.Target == volume.Target })
-}
-
-// Unkept lists the paths where a service's image declares that it keeps data, and where
-// only an anonymous volume holds it, which no copy of a volume includes. A job has
-// done its work when it ends.
-func Unkept(service swarm.Service) []string {
-	if service.Mode.Job() {
-		return nil
-	}
-	return slices.DeleteFunc(slices.Clone(service.Image.Volumes), func(dir string) bool {
-		cover := service.Task.StorageOf(dir)
-		return keepsDataBelow(service, dir) || cover.File != nil || cover.Mount != nil && !cover.Mount.Anonymous()
-	})
 }
 
 // keeps reports whether a service still has what a mount showed, wherever.
@@ -243,14 +245,14 @@ func (s Storage) instead(stack swarm.StackName, service swarm.Service, target st
 	for _, mount := range service.Task.Mounts {
 		switch {
 		case mount.Target != target:
-		case mount.Kind == swarm.MountVolume && mount.Source != "":
+		case mount.Named():
 			part := ""
 			if mount.Subpath != "" {
 				part = "directory " + mount.Subpath + " of "
 			}
 			return fmt.Sprintf("%s becomes %svolume %s", target, part, s.name(stack, mount))
 		case mount.Kind == swarm.MountVolume:
-			return target + " becomes an anonymous volume, which is lost if the replica's node fails"
+			return target + " becomes an anonymous volume"
 		case mount.Kind == swarm.MountBind:
 			return fmt.Sprintf("%s becomes a bind mount of %s", target, mount.Source)
 		case mount.Kind == swarm.MountFilesystem && mount.Filesystem != "tmpfs":
@@ -271,7 +273,7 @@ func (s Storage) instead(stack swarm.StackName, service swarm.Service, target st
 func replaced(stack swarm.StackName, old, now swarm.Service) []swarm.Risk {
 	var why []swarm.Risk
 	for _, mount := range now.Task.Mounts {
-		if mount.Kind != swarm.MountVolume || mount.Source == "" || shows(old, mount) {
+		if !mount.Named() || shows(old, mount) {
 			continue
 		}
 		held := slices.IndexFunc(old.Task.Files, func(f swarm.File) bool {

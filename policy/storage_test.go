@@ -120,23 +120,6 @@ func TestAServiceInheritsWhereNothingWasMountedBefore(t *testing.T) {
 	}
 }
 
-func TestDataThatStaysBehindOnAMoveIsNamed(t *testing.T) {
-	for target, want := range map[string]int{"": 1, "/var/lib/db": 0, "/var/lib": 0, "/var/lib/db/data": 0, "/var/lib/dbx": 1} {
-		service := serviceWith("db", swarm.TaskSpec{})
-		service.Image.Volumes = []string{"/var/lib/db"}
-		if target != "" {
-			service.Task.Mounts = []swarm.Mount{volume("data", target)}
-		}
-		if got := policy.Unkept(service); len(got) != want {
-			t.Errorf("with a mount at %q the image loses %v, want %d paths", target, got, want)
-		}
-	}
-	service := serviceWith("db", swarm.TaskSpec{Mounts: []swarm.Mount{volume("data", "/var/lib"), volume("", "/var/lib/db")}})
-	if service.Image.Volumes = []string{"/var/lib/db"}; len(policy.Unkept(service)) != 1 {
-		t.Error("a named volume counts although an anonymous one hides it")
-	}
-}
-
 func TestDataDirectoryThatBecomesItsVolumeHidesNoData(t *testing.T) {
 	stack := func(data swarm.Mount, volumes ...swarm.Volume) *swarm.Stack {
 		db := swarm.Service{Name: "db", Replicas: 1, Task: swarm.TaskSpec{Mounts: []swarm.Mount{workTree("/app"), data}}}

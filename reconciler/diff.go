@@ -49,7 +49,7 @@ func (s *comparison) diff(sv *service, heeds func(*comparison, *replica) bool) [
 		if len(sv.extra) == 0 {
 			return nil // diffStack names it
 		}
-		return []swarm.Step{{Verb: swarm.Remove, Stack: stack, Service: sv.name, Why: "no longer in the stack" + s.deletedData(sv.name)}}
+		return []swarm.Step{{Verb: swarm.Remove, Stack: stack, Service: sv.name, Why: "no longer in the stack"}}
 	}
 
 	var steps []swarm.Step
@@ -74,9 +74,6 @@ func (s *comparison) diff(sv *service, heeds func(*comparison, *replica) bool) [
 	for _, st := range sv.extra {
 		if t := st.newest(func(t *task) bool { return t.live() && t.Desired < swarm.DesiredRemove }); t != nil {
 			why := "no longer needed"
-			if !sv.keepsUnwanted() {
-				why += s.deletedData(sv.name)
-			}
 			if g := st.withPeers(); g != nil {
 				why += oneAtATime(g)
 			}
@@ -90,17 +87,6 @@ func (s *comparison) diff(sv *service, heeds func(*comparison, *replica) bool) [
 }
 
 func oneAtATime(g *quorumGroup) string { return "; one at a time in quorum group " + g.Name }
-
-// deletedData completes the reason for removing a service or replica that has data in an anonymous volume.
-func (s *comparison) deletedData(name string) string {
-	if from := s.baseline(); from != nil {
-		old, _ := from.Service(name)
-		if mount, has := old.AnonymousData(); has {
-			return "; the data in its anonymous volume at " + mount.Target + " is deleted"
-		}
-	}
-	return ""
-}
 
 func (s *comparison) diffReplica(st *replica) (swarm.Step, bool) {
 	step := swarm.Step{Stack: s.view.Record.Name, Service: st.service.name, Slot: st.slot, Node: st.node}

@@ -101,17 +101,12 @@ func (s *comparison) mover(st *replica, g target) *task {
 // room for both; by movesFirst where only the place does. A job never runs twice.
 func (s *comparison) startsFirst(st *replica, g target) bool {
 	switch {
-	case st.service.ends, st.any((*task).awaitsFinalCopy):
+	case st.service.ends:
 		return false
 	case st.any(func(t *task) bool { return t.holding() && !s.moves(t, g) }):
 		return s.order(st, g) == swarm.StartFirst && !st.any(func(t *task) bool { return t.staying() && t.NoRoom != "" })
 	}
 	return s.movesFirst(st, g)
-}
-
-// awaitsFinalCopy reports whether the task gets its anonymous volumes only once its predecessor has stopped.
-func (t *task) awaitsFinalCopy() bool {
-	return t.AwaitsLineage() && t.LineageMove.Stage == swarm.LineageCutover
 }
 
 // movesFirst reports whether a replica that moves has two tasks for a while.
@@ -127,7 +122,7 @@ func (s *comparison) movesFirst(st *replica, g target) bool {
 	case g.def.Restart.Condition != swarm.RestartAny && g.def.Restart.Condition != "":
 		return false
 	default:
-		return st.service.severalBegan() && !mountsVolume(g.def)
+		return st.service.severalBegan() && !mountsVolume(g.def) && !st.hasImplicitData(g.def)
 	}
 }
 
@@ -142,9 +137,16 @@ func (sv *service) severalBegan() bool {
 }
 
 func mountsVolume(def *swarm.Service) bool {
-	return slices.ContainsFunc(def.Task.Mounts, func(m swarm.Mount) bool {
-		return m.Kind == swarm.MountVolume && m.Source != ""
-	})
+	return slices.ContainsFunc(def.Task.Mounts, swarm.Mount.Named)
+}
+
+// hasImplicitData reports whether a task may have written to an implicit volume.
+func hasImplicitData(def *swarm.Service, t swarm.Task) bool {
+	return !t.Status.Started.IsZero() && !t.Status.Writes.None() && len(def.Task.ImplicitVolumes()) > 0
+}
+
+func (st *replica) hasImplicitData(def *swarm.Service) bool {
+	return st.any(func(t *task) bool { return t.live() && hasImplicitData(def, t.Task) })
 }
 
 // claims reports whether the service holds something of its nodes that leaves
@@ -155,15 +157,13 @@ func claims(def *swarm.Service) bool {
 
 // KeepsServing reports whether a task stays on its drained node for as long as no other node can take its replica.
 func KeepsServing(def *swarm.Service, t swarm.Task) bool {
-	return t.Status.State == swarm.TaskHealthy && !claims(def)
+	return t.Status.State == swarm.TaskHealthy && !claims(def) && !hasImplicitData(def, t)
 }
 
 // mayGo reports whether a task may go for the one that its replica moves to.
 func (s *comparison) mayGo(st *replica, t, keeper *task, first bool) bool {
 	switch {
 	case keeper.healthy(), !first && s.ready(keeper) && keeper.Desired < swarm.DesiredRun: // else it was begun when two were allowed
-		return true
-	case keeper.awaitsFinalCopy() && s.ready(keeper):
 		return true
 	case !t.healthy() && (t.unwelcome != "" || !first):
 		return true
@@ -183,7 +183,7 @@ func (s *comparison) stranded(st *replica, t, keeper *task) bool {
 	if sv := st.service; sv.back && sv.want != nil && claims(sv.want) { // the task's own revision has failed
 		return unplaced
 	}
-	return unplaced && def != nil && (claims(def) || def.WaitsFor(s.node(t.Node), s.view.Accepted))
+	return unplaced && def != nil && (claims(def) || hasImplicitData(def, t.Task))
 }
 
 // moveOff asks a task to go for the one that its replica moves to.
@@ -266,7 +266,7 @@ func (t *task) cancelled() bool {
 // nobody brings any more moves to what last worked: no rollout gave it a turn.
 func (s *changes) waitsForTurn(st *replica, g target) bool {
 	mover := s.mover(st, g)
-	if mover != nil && g.def.WaitsFor(s.node(mover.Node), s.view.Accepted) {
+	if mover != nil && mover.unwelcome == drained && hasImplicitData(g.def, mover.Task) {
 		return false // its turn would never come: the replica before it waits for the same node
 	}
 	moves := mover != nil || g.anywhere && st.any(func(t *task) bool { return t.unwelcome != "" && s.waitsForSuccessor(t) })

@@ -22,7 +22,7 @@ func (s *judgement) mayOverlapWriter(st *replica, g target, node swarm.NodeID) b
 	if s.stepWrites(st) || slices.ContainsFunc(s.directoryWriters(st.service, g), stopping) {
 		return true
 	}
-	if !exclusive(g.def) && (!mountsVolume(g.def) || s.order(st, g) == swarm.StartFirst) {
+	if hasVolume := mountsVolume(g.def) || st.hasImplicitData(g.def); !exclusive(g.def) && (!hasVolume || s.order(st, g) == swarm.StartFirst) {
 		return false
 	}
 	// A lost task may still be running, and its node may come back.

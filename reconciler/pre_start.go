@@ -84,7 +84,7 @@ func (s *situation) stepDone(st *replica, def, step *swarm.Service, t *swarm.Tas
 		succeeded = s.markOf(def.Name).SkipPreStart
 	}
 	return succeeded && last.Run.Of == def.Spec && last.Node == t.Node &&
-		(len(def.AnonymousVolumes()) == 0 || last.Run.Before == t.ID || takesOver)
+		(!def.HasAnonymousVolumes() || last.Run.Before == t.ID || takesOver)
 }
 
 // runPreStart advances the steps that a replica's new task waits for, and reports whether it must
@@ -94,7 +94,7 @@ func (s *changes) runPreStart(st *replica, g target, keeper *task) (waits bool) 
 		return false
 	}
 	step := s.pendingStep(st, g.def, &keeper.Task)
-	if step == nil || step.PreStart.PerReplica && keeper.AwaitsLineage() { // such a step needs those volumes too
+	if step == nil {
 		return false
 	}
 	s.ask(keeper.NotBefore)
@@ -176,7 +176,7 @@ func needsSoleAccess(sv *service, def, step *swarm.Service) bool {
 	if exclusive(def) && step.Task.WritesSameData(&def.Task) {
 		return true
 	}
-	if _, alone := def.WritesAnonymousDataAlone(); alone && step.PreStart.PerReplica {
+	if _, alone := def.WritesImplicitVolumeAlone(); alone && step.PreStart.PerReplica {
 		return true
 	}
 	mounts := func(service *swarm.Service, m swarm.Mount) bool {

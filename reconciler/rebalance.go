@@ -221,7 +221,7 @@ func (s *comparison) layout(sv *service) (*spread.Layout, map[swarm.NodeID][]*re
 func (s *changes) giveUpMove(st *replica) {
 	goal := st.service.goal()
 	keeper := s.keeper(st, goal)
-	if keeper == nil || keeper.healthy() || keeper.AwaitsLineage() { // a large copy takes its time, and reports its own failure
+	if keeper == nil || keeper.healthy() {
 		return
 	}
 	if old := st.newest(func(t *task) bool { return t.staying() && t.healthy() && t.ID == keeper.Replaces && s.same(t, goal) }); old == nil {

@@ -135,8 +135,7 @@ func (s *situation) cannotReturn() *service {
 		if !removed || slices.ContainsFunc(sv.all(), func(st *replica) bool { return st.any((*task).holding) }) {
 			return false
 		}
-		_, anonymous := sv.from.AnonymousData()
-		return anonymous || len(s.view.Record.Joint.Commits) > 0 // another stack may have taken it over
+		return len(s.view.Record.Joint.Commits) > 0 // another stack may have taken it over
 	})
 	if at < 0 {
 		return nil

@@ -181,9 +181,6 @@ func (s *comparison) order(st *replica, g target) swarm.Order {
 
 // ready reports whether the task could run at once.
 func (s *situation) ready(t *task) bool {
-	if t.AwaitsLineage() { // it can run only after the final copy, for which the old task has to stop
-		return t.awaitsFinalCopy() && t.Status.State >= swarm.TaskPrepared
-	}
 	return t.Status.State >= swarm.TaskPrepared && !s.now.Before(t.NotBefore) || t.Desired >= swarm.DesiredRun
 }
 
@@ -197,7 +194,7 @@ func (s *situation) useless(st *replica, t *task) bool {
 // raise asks the keeper to run once it may.
 func (s *changes) raise(st *replica, g target, keeper *task, first bool) {
 	switch {
-	case keeper.Desired >= swarm.DesiredRun, keeper.AwaitsLineage():
+	case keeper.Desired >= swarm.DesiredRun:
 		return
 	case s.now.Before(keeper.NotBefore):
 		s.ask(keeper.NotBefore)
@@ -321,8 +318,7 @@ func (s *changes) clear(st *replica) {
 }
 
 // rests returns the task that says where the folders are of a replica that is not wanted
-// now, or nil: an operator may scale a database to none, and back. At none, the task
-// also keeps the replica's anonymous volumes.
+// now, or nil: an operator may scale a database to none, and back.
 func (s *changes) rests(st *replica) *task {
 	if !st.service.keepsUnwanted() {
 		return nil
@@ -337,8 +333,7 @@ func (sv *service) keepsUnwanted() bool {
 	if sv.want == nil || sv.want.Mode != swarm.Replicated {
 		return false
 	}
-	_, anonymous := sv.want.AnonymousData()
-	return sv.want.WritesFolders() || anonymous && len(sv.replicas) == 0
+	return sv.want.WritesFolders()
 }
 
 // drop forgets a task.

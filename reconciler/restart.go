@@ -171,7 +171,7 @@ func (s *changes) forgetReplica(sv *service, st *replica) {
 	first := slices.IndexFunc(st.tasks, func(t *task) bool { return s.failed(sv, st, t) })
 	served := -1 // the last that had the replica's data: its successors may have yet to take it over
 	for i, t := range st.tasks {
-		if t.HadLineage() {
+		if !t.Status.Healthy.IsZero() {
 			served = i
 		}
 	}

@@ -12,11 +12,13 @@ import (
 // busiest zone and node, of these the ones that do not run, then the highest slots. The holder
 // of the leader lock goes last.
 //
-// A replica with data in an anonymous volume does not go for being unhealthy, because its data would go too.
+// A replica with data in an implicit volume does not go for being unhealthy, because its data would not be served.
 // A single writer keeps its lowest slot whatever its state: that replica has the data, and those
 // that were added may have started on empty volumes.
 func (s *situation) shrink(sv *service, replicas []*replica) []*replica {
-	_, hasData := sv.want.AnonymousData()
+	hasData := slices.ContainsFunc(replicas, func(st *replica) bool {
+		return st.any(func(t *task) bool { return hasImplicitData(sv.want, t.Task) })
+	})
 	byHealth := func(a, b *replica) int {
 		idle := func(st *replica) int {
 			return number(!hasData && !st.any(func(t *task) bool { return t.holding() && t.healthy() && !t.Status.Unready }))
@@ -44,7 +46,7 @@ func (s *situation) shrink(sv *service, replicas []*replica) []*replica {
 		})
 	}
 	first := s.leader(sv, replicas)
-	if _, alone := sv.want.WritesAlone(); alone {
+	if _, alone := sv.want.WritesAlone(); alone || hasData {
 		first = slices.MinFunc(replicas, byReplica)
 	}
 	if first != nil {

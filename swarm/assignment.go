@@ -58,6 +58,8 @@ type AssignedTask struct {
 	Lineage          TaskID `cbor:"320,keyasint,omitempty"` // see Task.Lineage
 	ExclusiveLineage bool   `cbor:"321,keyasint,omitempty"` // see Task.ExclusiveLineage
 
+	Implicit []Mount `cbor:"400,keyasint,omitempty" json:",omitempty"` // see Task.Implicit
+
 	LogOwner LogOwner `cbor:"350,keyasint,omitzero"`
 
 	// Depth is the length of the longest depends_on chain that starts at its service. When a

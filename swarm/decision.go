@@ -41,7 +41,9 @@ type Desire struct {
 
 	Lineage TaskID `cbor:"320,keyasint,omitempty" json:",omitempty"` // likewise
 
-	LineageMove *LineageMove `cbor:"322,keyasint,omitempty" json:",omitempty"` // likewise, or the progress of that move
+	LineageMove *LineageMove `cbor:"322,keyasint,omitempty" json:",omitempty"` // see Task.LineageMove
+
+	Implicit []Mount `cbor:"400,keyasint,omitempty" json:",omitempty"` // of a task that has none yet
 
 	Reload *Reloading `cbor:"140,keyasint,omitempty"` // new contents for the files of a task that runs
 }

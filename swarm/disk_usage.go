@@ -9,7 +9,7 @@ const (
 	DataStandby   DataKind = "standby"
 	DataAside     DataKind = "aside"     // all set-aside copies of a volume
 	DataBackups   DataKind = "backups"   // all backups of a volume on the node
-	DataAnonymous DataKind = "anonymous" // the anonymous volumes of a service's replicas
+	DataAnonymous DataKind = "anonymous" // the scratch volumes of a service's replicas
 )
 
 // DataSize is the space that some data takes on a node's disk.

@@ -36,6 +36,9 @@ func (t *TaskSpec) CoverOf(name string) (cover Cover) {
 // Anonymous reports whether the mount is a volume without a name.
 func (m Mount) Anonymous() bool { return m.Kind == MountVolume && m.Source == "" }
 
+// Named reports whether the mount is a volume that the Compose file names.
+func (m Mount) Named() bool { return m.Kind == MountVolume && m.Source != "" && m.Implicit == 0 }
+
 // StorageOf returns what holds a directory that the image declares with VOLUME. The zero Cover means
 // that the directory gets an anonymous volume.
 //
@@ -44,7 +47,7 @@ func (m Mount) Anonymous() bool { return m.Kind == MountVolume && m.Source == ""
 // that is the storage that is backed up, restored and moved.
 func (t *TaskSpec) StorageOf(declared string) Cover {
 	cover := t.CoverOf(declared)
-	if m := cover.Mount; cover.Target == path.Clean(declared) || m != nil && m.Kind != MountTmpfs && !m.WorkTree {
+	if m := cover.Mount; cover.Target == path.Clean(declared) || m != nil && m.Kind != MountTmpfs && !m.WorkTree && m.Implicit != ImplicitImage {
 		return cover
 	}
 	return Cover{}
@@ -63,58 +66,15 @@ func (t *TaskSpec) ImageVolumes(declared []string) (mounts []Mount) {
 	return mounts
 }
 
-// AnonymousVolumes returns the writable anonymous volumes of the service's containers: those of the
-// Compose file, and those of the image.
-func (s *Service) AnonymousVolumes() []Mount {
-	mounts := s.Task.ImageVolumes(s.Image.Volumes)
-	for _, mount := range s.Task.Mounts {
-		if mount.Anonymous() && !mount.ReadOnly {
-			mounts = append(mounts, mount)
-		}
-	}
-	return mounts
-}
-
-// AnonymousData returns the first anonymous volume in which a replica may keep data, as opposed to build
-// output, caches, logs and temporary files.
-func (s *Service) AnonymousData() (Mount, bool) {
-	if s.Mode.Job() {
-		return Mount{}, false
-	}
-	for _, mount := range s.AnonymousVolumes() {
-		if !IsBuildOutput(mount.Target) && !inAny(mount.Target, "/tmp", "/var/cache", "/var/log", "/var/tmp") {
-			return mount, true
-		}
-	}
-	return Mount{}, false
+// HasAnonymousVolumes reports whether the service's containers write to volumes that its Compose file does not name.
+func (s *Service) HasAnonymousVolumes() bool {
+	unnamed := func(m Mount) bool { return m.Implicit != 0 || m.Anonymous() && !m.ReadOnly }
+	return len(s.Task.ImageVolumes(s.Image.Volumes)) > 0 || slices.ContainsFunc(s.Task.Mounts, unnamed)
 }
 
 // MountsWorkTree reports whether the task mounts a path of a project that `gitswarm up` runs.
 func (t *TaskSpec) MountsWorkTree() bool {
 	return slices.ContainsFunc(t.Mounts, func(m Mount) bool { return m.WorkTree })
-}
-
-// WaitsFor reports whether a replica whose anonymous volumes are on a node waits for that node instead of
-// moving. A replica in the namespaces of another service of its stack does as that service does.
-func (s *Service) WaitsFor(node *Node, stack *Stack) bool {
-	if node == nil || !node.KeepsVolumes {
-		return false
-	}
-	if name := s.Task.Beside(); name != "" {
-		owner, _ := stack.Service(name)
-		s = &owner
-	}
-	_, hasData := s.AnonymousData()
-	return hasData && !s.Mode.PerNode() && s.Task.Beside() == "" && s.Fits(node)
-}
-
-// WritesAnonymousDataAlone reports whether a replica's new container must wait for the old one to stop,
-// because it takes over an anonymous volume, and returns that volume.
-func (s *Service) WritesAnonymousDataAlone() (Mount, bool) {
-	if s.Overlap {
-		return Mount{}, false
-	}
-	return s.AnonymousData()
 }
 
 var buildOutput = []string{"node_modules", "vendor", "venv", ".venv", "__pycache__", ".next", ".nuxt", "dist", "build", "target"}

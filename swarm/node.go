@@ -39,7 +39,7 @@ type Node struct {
 	Claim        NodeCopy          `cbor:"123,keyasint,omitzero"`  // whoever asked last to be the node in place of Description.Instance: that one restarted, or another machine
 	Former       []string          `cbor:"124,keyasint,omitempty"` // the last instances that were the node and fell silent; one that is heard again is the node
 
-	// KeepsVolumes is set by `node drain --keep-volumes`, see Service.WaitsFor. It ends with a plain drain,
+	// KeepsVolumes is set by `node drain --keep-volumes`, so that no volume moves. It ends with a plain drain,
 	// or once the node is both active and ready: an operator may activate it before it has booted.
 	KeepsVolumes bool `cbor:"320,keyasint,omitempty" json:",omitempty"`
 

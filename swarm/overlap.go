@@ -17,7 +17,7 @@ import (
 func (s *Service) OrderOf(policy RolloutPolicy) Order {
 	_, alone := s.WritesAlone()
 	_, bySlot := s.WritesSlotDirectoryAlone()
-	if _, anonymous := s.WritesAnonymousDataAlone(); alone || anonymous || bySlot {
+	if _, anonymous := s.WritesImplicitVolumeAlone(); alone || anonymous || bySlot {
 		return StopFirst
 	}
 	return policy.Order
@@ -31,7 +31,7 @@ func (s *Service) WritesAlone() (Mount, bool) {
 		return Mount{}, false
 	}
 	for _, mount := range s.Task.Mounts {
-		if !mount.WorkTree && writesData(mount) || mount.WorkTree && slices.Contains(s.DataPaths(), mount.Target) {
+		if !mount.WorkTree && mount.Implicit == 0 && writesData(mount) || mount.WorkTree && slices.Contains(s.DataPaths(), mount.Target) {
 			return mount, true
 		}
 	}

@@ -175,6 +175,8 @@ type Mount struct {
 	Folders []string `cbor:"104,keyasint,omitempty"` // volume: those to make below Subpath when they are absent, sorted
 
 	WorkTree bool `cbor:"105,keyasint,omitempty" json:",omitempty"` // bind: Source belongs to the project that `gitswarm up` runs
+
+	Implicit Implicit `cbor:"400,keyasint,omitempty" json:",omitempty"` // volume: never set in a stored spec
 }
 
 // DockerAPI is the Source of a bind mount that shows what gitswarm's own containers may

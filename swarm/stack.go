@@ -313,4 +313,6 @@ type Volume struct {
 
 	Was VolumeID `cbor:"102,keyasint,omitempty" json:",omitempty"` // its former name (x-gitswarm: {was: STACK/VOLUME})
 	ID  VolumeID `cbor:"103,keyasint,omitempty" json:",omitempty"` // set if it was created under another name; see VolumeName
+
+	Implicit bool `cbor:"400,keyasint,omitempty" json:",omitempty"` // see Stack.WithImplicitVolumes
 }

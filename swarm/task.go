@@ -140,13 +140,16 @@ type Task struct {
 	// DataChange is a change that was made there. A node that still has the replica's earlier files must have it too.
 	DataChange DirectoryChange `cbor:"376,keyasint,omitzero" json:",omitzero"`
 
-	// Lineage is the first of the replica's tasks whose anonymous volumes this task takes over.
+	// Implicit has the replica's implicit volumes, by ID. It is set once the task has a node that supports them.
+	Implicit []Mount `cbor:"400,keyasint,omitempty" json:",omitempty"`
+
+	// Lineage is the first of the replica's tasks on this node, whose scratch volumes this task takes over.
 	// It is empty if the task starts with new ones.
 	Lineage TaskID `cbor:"320,keyasint,omitempty" json:",omitempty"`
-	// ExclusiveLineage is set if the node must not start the task while another one uses those volumes,
-	// see Service.WritesAnonymousDataAlone.
+	// ExclusiveLineage is set if the node must not start the task while another one of its lineage runs,
+	// see Service.WritesImplicitVolumeAlone.
 	ExclusiveLineage bool `cbor:"321,keyasint,omitempty" json:",omitempty"`
-	// LineageMove is set if those volumes were on another node when the task was placed.
+	// LineageMove is only in tasks that release 0.5.0 has stored.
 	LineageMove *LineageMove `cbor:"322,keyasint,omitempty" json:",omitempty"`
 
 	// Restarts is how often restart_policy has restarted the replica since it was last deployed.
@@ -265,6 +268,29 @@ type TaskStatus struct {
 	DataChange DirectoryChange `cbor:"376,keyasint,omitzero" json:",omitzero"`
 
 	Stray StrayData `cbor:"361,keyasint,omitzero" json:",omitzero"` // reported only with Startup.Protected
+
+	Writes Writes `cbor:"400,keyasint,omitzero" json:",omitzero"` // the only field that may change after the task has ended
+}
+
+// StrayData is a database that a container keeps in its writable layer.
+type StrayData struct {
+	Path     string `cbor:"1,keyasint,omitempty"` // in the container; empty if there is no such data
+	Layer    bool   `cbor:"2,keyasint,omitempty"` // unset in the reports of release 0.5.0 about anonymous volumes
+	Database bool   `cbor:"3,keyasint,omitempty"` // likewise
+	Only     bool   `cbor:"4,keyasint,omitempty"` // the container's volumes have no files
+}
+
+// LineageMove is how release 0.5.0 recorded that a task waited for anonymous volumes from another node.
+type LineageMove struct {
+	From  NodeID `cbor:"1,keyasint,omitempty"`
+	Stage int    `cbor:"2,keyasint,omitempty"` // only grows
+	Size  int64  `cbor:"3,keyasint,omitempty"`
+}
+
+// AwaitsLineage reports whether the task's LineageMove has not ended.
+func (t *Task) AwaitsLineage() bool {
+	const ended = 20
+	return t.LineageMove != nil && t.LineageMove.Stage < ended && t.Status.State.Live() && t.Desired <= DesiredRun
 }
 
 // DirectoryChange is a change in the host directory of a bind mount.

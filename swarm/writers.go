@@ -28,7 +28,7 @@ func (s *Service) DataPaths() (paths []string) {
 		declares := func(dir string) bool {
 			return s.Task.StorageOf(dir).Mount == &s.Task.Mounts[i] || containsPath(dir, mount.Target)
 		}
-		persists := mount.Kind == MountVolume && mount.Source != "" || mount.Kind == MountBind && path.Ext(mount.Target) == ""
+		persists := mount.Named() || mount.Kind == MountBind && path.Ext(mount.Target) == ""
 		if persists && !mount.ReadOnly && slices.ContainsFunc(s.Image.Volumes, declares) {
 			paths = append(paths, mount.Target)
 		}

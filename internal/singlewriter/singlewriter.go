@@ -22,6 +22,6 @@ func PerReplica(service *swarm.Service) bool {
 		return false
 	}
 	_, bySlot := service.WritesSlotDirectoryAlone()
-	writesVolume := func(m swarm.Mount) bool { return m.Kind == swarm.MountVolume && m.Source != "" && !m.ReadOnly }
+	writesVolume := func(m swarm.Mount) bool { return m.Named() && !m.ReadOnly }
 	return bySlot || (service.Quorum != "" || service.MaxPerNode == 1) && slices.ContainsFunc(service.Task.Mounts, writesVolume)
 }

@@ -9,9 +9,8 @@ import (
 
 // Stateless reports whether a service's replicas can change nodes without leaving data behind.
 func Stateless(service *swarm.Service) bool {
-	_, anonymous := service.AnonymousData()
 	named := slices.ContainsFunc(service.Task.Mounts, func(m swarm.Mount) bool { return m.Kind == swarm.MountVolume && m.Source != "" })
-	return service.Mode == swarm.Replicated && !named && !anonymous && !service.WritesFolders()
+	return service.Mode == swarm.Replicated && !named && !service.WritesFolders()
 }
 
 // Search describes the moves that BestMove chooses from.

@@ -69,18 +69,11 @@ func (s *Server) getNode(ctx context.Context, in *struct {
 		if node.ID == string(named.ID) {
 			node.Waits = snapshot.DrainWaits(named.ID, s.nodeIDs(in.With))
 			node.MustStop = s.nodes().MustStop(ctx, named.ID)
-			if in.KeepVolumes {
-				node.MustStop = s.nodes().PlanKeptVolumes(ctx, named.ID, node.MustStop)
-			} else {
+			if !in.KeepVolumes {
 				node.Moves, node.MustStop = s.nodes().PlanDrainMoves(ctx, named.ID, s.nodeIDs(in.With), node.MustStop)
 			}
 			node.KeepRunning = s.nodes().KeepRunning(ctx, named.ID, node.MustStop)
 			node.LeftBehind = s.nodes().LeftBehind(ctx, named.ID, node.MustStop)
-			if !in.KeepVolumes {
-				var stuck []string
-				node.AnonymousVolumes, stuck = s.nodes().AnonymousVolumesOn(ctx, named.ID)
-				node.LeftBehind = append(node.LeftBehind, stuck...)
-			}
 			return answer(node)
 		}
 	}

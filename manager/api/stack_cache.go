@@ -39,6 +39,7 @@ func (c *stackCache) load(ctx context.Context, digest swarm.Digest) (*swarm.Stac
 	if err := codec.Decode(data, stack); err != nil {
 		return nil, fmt.Errorf("read rendered stack %s: %w", digest, err)
 	}
+	*stack = stack.WithImplicitVolumes()
 	c.add(digest, stack)
 	return stack, nil
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/hostdir"
@@ -61,7 +60,7 @@ func (s *Server) createVolume(ctx context.Context, in *struct{ Body newVolumeBod
 }
 
 type moveBody struct {
-	Volume string `json:"volume" minLength:"1" maxLength:"512" doc:"STACK/VOLUME, or STACK/SERVICE.SLOT for a replica that has only anonymous volumes"`
+	Volume string `json:"volume" minLength:"1" maxLength:"512" doc:"STACK/VOLUME"`
 	From   string `json:"from,omitempty" maxLength:"255" doc:"node ID or hostname; optional if only one node has the volume"`
 	To     string `json:"to" minLength:"1" maxLength:"255" doc:"node ID or hostname"`
 	Slot   int    `json:"slot,omitempty" minimum:"0" doc:"move only this replica's data; others that use the same copy stay"`
@@ -71,12 +70,6 @@ func (s *Server) moveVolume(ctx context.Context, in *struct{ Body moveBody }) (*
 	to, err := s.node(in.Body.To)
 	if err != nil {
 		return nil, err
-	}
-	if replica, found := s.replicaNamed(in.Body.Volume); found {
-		if err := s.volumes().MoveReplica(ctx, replica, to.ID, access.By(ctx)); err != nil {
-			return nil, err
-		}
-		return answer(Done{Text: in.Body.Volume + " is moving to " + s.hostname(to.ID) + " with its anonymous volumes"})
 	}
 	var from swarm.Node
 	if in.Body.From != "" {
@@ -99,23 +92,7 @@ func (s *Server) moveVolume(ctx context.Context, in *struct{ Body moveBody }) (*
 	return answer(Done{Text: text + " moving to " + s.hostname(to.ID)})
 }
 
-// replicaNamed parses a name such as shop/db.2, unless it is that of a volume.
-func (s *Server) replicaNamed(name string) (swarm.Replica, bool) {
-	dot, id := strings.LastIndexByte(name, '.'), s.volumeID(name)
-	slot, err := strconv.Atoi(name[dot+1:])
-	if dot < 0 || err != nil || slot < 1 || slices.ContainsFunc(s.View().Volumes(), func(v swarm.KeptVolume) bool { return v.ID == id }) {
-		return swarm.Replica{}, false
-	}
-	return swarm.Replica{Service: swarm.ServiceID(name[:dot]), Slot: slot}, true
-}
-
 func (s *Server) stopMove(ctx context.Context, in *struct{ Body volumeBody }) (*body[Done], error) {
-	if replica, found := s.replicaNamed(in.Body.Volume); found {
-		if err := s.volumes().StopReplicaMove(ctx, replica, access.By(ctx)); err != nil {
-			return nil, err
-		}
-		return answer(Done{Text: "canceled the move of " + in.Body.Volume + "; it stays on its node"})
-	}
 	var from swarm.Node
 	if in.Body.Node != "" {
 		var err error

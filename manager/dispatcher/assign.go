@@ -227,13 +227,10 @@ func assigned(t swarm.Task, offline bool) swarm.AssignedTask {
 		ID: t.ID, Service: t.Service, Slot: t.Slot, Spec: t.Spec, Revision: t.Revision,
 		Desired: t.Desired, Job: t.Job, Addresses: t.Addresses, Offline: offline, Reload: t.Reload, Run: t.Run != nil,
 		Exclusive: t.Exclusive, DataPaths: t.DataPaths, NeedsFiles: t.DataNode != "" && t.DataNode != t.Node,
-		Lineage: t.Lineage, ExclusiveLineage: t.ExclusiveLineage,
+		Lineage: t.Lineage, ExclusiveLineage: t.ExclusiveLineage, Implicit: t.Implicit,
 	}
 	if t.Run != nil {
 		a.VolumesOf = t.Run.Before
-	}
-	if t.AwaitsLineage() {
-		a.Desired = swarm.DesiredPrepare
 	}
 	if !t.Status.State.Live() { // a node that lost its record of the end, on a full disk, must not start it again
 		a.Desired = max(a.Desired, swarm.DesiredStop)

@@ -186,13 +186,16 @@ func sanitized(s swarm.TaskStatus) swarm.TaskStatus {
 		MissingDirectory: strings.ToValidUTF8(shorten.Prefix(s.MissingDirectory, maxMessage), "?"), EmptyMounts: s.EmptyMounts,
 		StartedEmpty: s.StartedEmpty, DataChange: s.DataChange,
 
-		Incomplete: strings.ToValidUTF8(shorten.Prefix(s.Incomplete, maxMessage), "?"), Stray: s.Stray,
+		Incomplete: strings.ToValidUTF8(shorten.Prefix(s.Incomplete, maxMessage), "?"), Stray: s.Stray, Writes: s.Writes,
 	}
 }
 
 // isNews reports whether a report says more than is known. That a task is lost
 // is no agent's to say.
 func isNews(known, report swarm.TaskStatus) bool {
+	if known.Writes.With(report.Writes) != known.Writes && report.State <= swarm.TaskRejected {
+		return true
+	}
 	if !known.State.Live() || report.State < known.State || report.State > swarm.TaskRejected {
 		return false
 	}

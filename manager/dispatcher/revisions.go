@@ -43,6 +43,7 @@ func (c *revisionCache) load(ctx context.Context, blobs Blobs, content swarm.Dig
 	if err != nil {
 		return nil, fmt.Errorf("read rendered stack %s: %w", content, err)
 	}
+	stack = stack.WithImplicitVolumes()
 	depths, awaited := make(map[string]int), awaitedServices(&stack)
 	for _, service := range stack.Services {
 		services = append(services, serviceSummary{

@@ -28,23 +28,21 @@ func awaitedServices(stack *swarm.Stack) map[string]bool {
 func startupOf(service *swarm.Service, awaited bool) swarm.Startup {
 	startup := swarm.Startup{Awaited: awaited, Protected: service.Standby != nil || service.Backup != nil && !service.Backup.Dumps()}
 	for _, dir := range service.Image.Volumes {
-		alone := swarm.Service{Image: service.Image}
-		alone.Image.Volumes = []string{dir}
-		if _, isData := alone.AnonymousData(); isData {
+		if !swarm.IsScratch(dir) {
 			startup.DataDirs = append(startup.DataDirs, dir)
 		}
 	}
 	written := service.DataPaths()
 	for _, mount := range service.Task.Mounts {
 		share := mount.Kind == swarm.MountFilesystem && !mount.ReadOnly
-		if share || !mount.WorkTree && mount.WrittenData("") != "" {
+		if share || !mount.WorkTree && mount.Implicit == 0 && mount.WrittenData("") != "" {
 			written = append(written, mount.Target)
 		}
 	}
 	if awaited && len(startup.DataDirs) == 0 {
 		startup.DataDirs = written
 	}
-	if _, anonymous := service.AnonymousData(); anonymous || len(written) > 0 {
+	if len(service.Task.ImplicitVolumes()) > 0 || len(written) > 0 {
 		startup.Deadline = cmp.Or(service.Deadline, reconciler.DefaultDeadline)
 	}
 	return startup

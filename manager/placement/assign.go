@@ -38,6 +38,7 @@ func (p *Placer) Assign(view *store.View, stackView reconciler.View, decide *sto
 	p.updateStopSettings(view, stackView, decide)
 	p.dropUnused(view, stackView, stacks, decide)
 	p.placeTasks(view, stackView, decide)
+	p.convertAnonymousVolumes(stackView, decide)
 }
 
 // rolloutWaiting reports whether the rollout of the newest revision has yet to change anything.

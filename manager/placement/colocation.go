@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/gitswarm/gitswarm/internal/copies"
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/scheduler"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/reconciler"
@@ -58,7 +59,7 @@ func withVolumeGroup(w *scheduler.Wanted, view *store.View, stackView reconciler
 	})
 	var ids []swarm.VolumeID
 	for _, member := range group {
-		ids = append(ids, MountedVolumes(stackView.Record.Name, *member)...)
+		ids = append(ids, ownership.Mounted(stackView.Record.Name, member.Task.WithoutImplicitVolumes())...)
 	}
 	if ids = slices.Compact(slices.Sorted(slices.Values(ids))); len(group) < 2 || len(ids) == 0 {
 		return

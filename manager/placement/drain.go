@@ -68,8 +68,7 @@ func KeepRunning(view *store.View, node swarm.NodeID, stops []string, read func(
 			continue
 		}
 		service, found := restartsAs(stackView, task)
-		data, _ := service.AnonymousData()
-		heldByNode := stops[at] == waitingStop(task, data) || isPinned(view, stackView, service, task)
+		heldByNode := isPinned(view, stackView, service, task)
 		if found && !heldByNode && reconciler.KeepsServing(&service, task) {
 			entries = append(entries, stops[at])
 		}
@@ -102,11 +101,6 @@ func isStopOf(task swarm.Task) func(string) bool {
 	return func(stop string) bool { return strings.HasPrefix(stop, stopPrefix(task)) }
 }
 
-// waitingStop returns the entry for a replica that waits for its anonymous volume.
-func waitingStop(task swarm.Task, mount swarm.Mount) string {
-	return stopPrefix(task) + "its anonymous volume at " + mount.Target + " is on this node"
-}
-
 // isPinned reports whether a task would not start on another node even if one had the capacity.
 func isPinned(view *store.View, stackView reconciler.View, service swarm.Service, task swarm.Task) bool {
 	local := func(v swarm.KeptVolume) bool { return v.Node == task.Node }
@@ -124,41 +118,6 @@ func immovableReason(view *store.View, w scheduler.Wanted, node swarm.NodeID, ha
 		return "no other node accepts tasks"
 	}
 	return "no other node meets its requirements"
-}
-
-// WithWaitingReplicas adds to the result of MustStop the replicas that would wait for their anonymous volumes
-// if a node were drained with --keep-volumes.
-func WithWaitingReplicas(view *store.View, id swarm.NodeID, stops []string, read func(swarm.StackName) (reconciler.View, error)) []string {
-	node, _ := view.Node(id)
-	node.KeepsVolumes, stops = true, slices.Clone(stops)
-	for _, task := range view.TasksOn(id) {
-		stackView, err := read(task.Service.Stack())
-		if err != nil || task.Job {
-			continue
-		}
-		service, _ := ServiceOf(stackView, task)
-		mount, has := anonymousDataOf(stackView, task)
-		if !has || !service.WaitsFor(&node, stackView.Accepted) {
-			continue
-		}
-		if !slices.ContainsFunc(stops, isStopOf(task)) || !isPinned(view, stackView, service, task) {
-			stops = append(slices.DeleteFunc(stops, isStopOf(task)), waitingStop(task, mount))
-		}
-	}
-	slices.Sort(stops)
-	return stops
-}
-
-// anonymousDataOf returns the anonymous volume on a task's node that the task uses, or that its replica waits for.
-func anonymousDataOf(stackView reconciler.View, task swarm.Task) (swarm.Mount, bool) {
-	service, _ := ServiceOf(stackView, task)
-	if !task.Status.State.Live() || task.Desired > swarm.DesiredRun {
-		node := nodeIn(stackView.Nodes, task.Node)
-		if home, _ := anonymousVolumeNode(stackView, service, task); home != task.Node || !service.WaitsFor(&node, stackView.Accepted) {
-			return swarm.Mount{}, false
-		}
-	}
-	return service.AnonymousData()
 }
 
 // LeftBehind returns the replicas that a drain would separate from their bind mounts, by starting
@@ -188,10 +147,8 @@ func LeftBehind(view *store.View, node swarm.NodeID, stops []string, read func(s
 		if !found || service.Mode.PerNode() || len(dirs) == 0 {
 			continue
 		}
-		data, _ := service.AnonymousData()
-		waits := slices.Contains(stops, waitingStop(task, data))
 		stays := slices.ContainsFunc(stops, isStopOf(task)) && (!fitsElsewhere() || isPinned(view, stackView, service, task))
-		if !waits && !stays {
+		if !stays {
 			replicas = append(replicas, stopPrefix(task)+strings.Join(dirs, ", "))
 		}
 	}

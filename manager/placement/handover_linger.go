@@ -66,6 +66,7 @@ func (h *handovers) lingering() *swarm.Stack {
 
 // canLinger reports whether a service is long-running, and uses no data or namespace that may go away.
 func canLinger(stack swarm.StackName, service swarm.Service) bool {
+	service.Task = service.Task.WithoutImplicitVolumes() // no other service gets those
 	writes := slices.ContainsFunc(service.Task.Mounts, func(m swarm.Mount) bool { return m.WrittenData(stack) != "" })
 	stateless := !writes && len(MountedVolumes(stack, service)) == 0 && service.Quorum == ""
 	longRunning := !service.Mode.Job() && service.Schedule.Line == ""

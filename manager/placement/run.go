@@ -15,6 +15,7 @@ import (
 // command. A manual run reserves no memory or CPU, so opening a database shell does not need
 // capacity for a second database. The task of a restore must have its node already.
 func (p *Placer) AssignRun(view *store.View, stackView reconciler.View, service swarm.Service, task *swarm.Task, decide *store.Decide) error {
+	service.Task = service.Task.WithoutImplicitVolumes() // a run starts from the image
 	stacks := stacksOf(stackView)
 	_ = p.allocateNetworks(view, stackView.Record.Name, stacks, decide) // a failure surfaces in the address allocation below
 	needs := service.Reservations

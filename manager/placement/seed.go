@@ -31,6 +31,8 @@ func seedNode(view *store.View, stack reconciler.View, users []volumeUser, id sw
 		names = append(names, u.service.Name)
 		node, known := view.Node(u.last.Node)
 		switch seeds, hasData := u.seeds(stack, id); {
+		case seeds && known && u.last.Status.Writes.Written != 0: // it waits for that node if necessary
+			withData = append(withData, node)
 		case !known || !TakesTasks(node):
 		case hasData:
 			withData = append(withData, node)
@@ -93,9 +95,8 @@ func (u volumeUser) seeds(stack reconciler.View, id swarm.VolumeID) (seeds, hasD
 
 // canRunOn reports whether neither constraints nor other data keep the replica from a node.
 func (u volumeUser) canRunOn(view *store.View, stack reconciler.View, node *swarm.Node) bool {
-	_, anonymous := u.service.AnonymousData()
 	moves := u.last.Node != "" && u.last.Node != node.ID
-	if !u.service.Fits(node) || moves && (anonymous || u.service.WritesFolders()) {
+	if !u.service.Fits(node) || moves && u.service.WritesFolders() {
 		return false
 	}
 	return !slices.ContainsFunc(MountedVolumes(stack.Record.Name, *u.service), func(id swarm.VolumeID) bool {

@@ -70,13 +70,13 @@ func (p *Placer) placeTasks(view *store.View, stackView reconciler.View, decide 
 	for i, placement := range placements {
 		placed := pending[i]
 		assignTo(&placed, placement, stackView, table)
-		decide.Decision.Events = append(decide.Decision.Events, takeAlongLineage(stackView, &placed)...)
+		placed.Implicit = p.implicitVolumesOf(stackView, placed)
 		if i < len(created) {
 			decide.Decision.Create[i] = placed
 		} else if placed.Node != "" || placed.Status.Message != pending[i].Status.Message {
 			decide.Decision.Desire = append(decide.Decision.Desire, swarm.Desire{
 				Task: placed.ID, Desired: placed.Desired, Node: placed.Node, Addresses: placed.Addresses, Message: placed.Status.Message, Claims: placed.Claims,
-				Lineage: placed.Lineage, LineageMove: placed.LineageMove,
+				Lineage: placed.Lineage, Implicit: placed.Implicit,
 			})
 		}
 		if placed.Node != "" && placement.Node != "" { // a global service's task has a node even if it is rejected
@@ -161,7 +161,7 @@ func ServiceOf(stackView reconciler.View, task swarm.Task) (swarm.Service, bool)
 	for _, stack := range stacksOf(stackView) {
 		service, found := stack.Service(task.Service.Name())
 		if found && service.Spec == task.Spec {
-			return service, true
+			return service.Replica(task.Slot), true
 		}
 	}
 	return swarm.Service{}, false
@@ -173,7 +173,8 @@ func restartsAs(stackView reconciler.View, task swarm.Task) (swarm.Service, bool
 	if service, found := ServiceOf(stackView, task); found || task.Run != nil {
 		return service, found
 	}
-	return stackView.Healthy.Service(task.Service.Name())
+	service, found := stackView.Healthy.Service(task.Service.Name())
+	return service.Replica(task.Slot), found
 }
 
 // lastTask returns the most recent task in the same slot that was assigned to a node, or the zero

@@ -33,6 +33,8 @@ func wantedBy(view *store.View, stackView reconciler.View, service swarm.Service
 		HostPorts: service.Task.HostPorts, TakesPorts: stackView.Record.TakesPorts(), Platforms: service.Image.Platforms,
 		Failing: failingNodes(stackView.Tasks, task.Service, service.Spec, view.Now()),
 	}
+	pinToImplicitVolumes(&w, view, stackView, service, task)
+	service.Task = service.Task.WithoutImplicitVolumes()
 	for _, id := range MountedVolumes(task.Service.Stack(), service) {
 		if name := view.VolumeName(id); name != id {
 			w.VolumeNames = append(w.VolumeNames, swarm.VolumeName{ID: id, Name: name})
@@ -40,11 +42,7 @@ func wantedBy(view *store.View, stackView reconciler.View, service swarm.Service
 		kept, dropped := VolumesNamed(view, id)
 		w.Dropped = append(w.Dropped, dropped...)
 		if service.Mode.PerNode() {
-			if slices.ContainsFunc(kept, func(v swarm.KeptVolume) bool { return v.Node == task.Node && view.HoldOn(v).Exclusive }) {
-				w.Blocked = "volume " + view.VolumeName(id).Shown() + " is being backed up or restored"
-			}
-			blockUntilRestored(&w, view, stackView, id, kept)
-			blockUntilRecovered(&w, view, id)
+			blockGlobal(&w, view, stackView, task, id, kept)
 			continue // each node has its own copy
 		}
 		if pinToData(&w, view, stackView, service, id, usableVolumes(stackView, service, task, id, kept, dropped)) {
@@ -66,14 +64,21 @@ func wantedBy(view *store.View, stackView reconciler.View, service swarm.Service
 		w.Volumes = append(w.Volumes, inheritedVolumes(view, stackView, service, task)...)
 		preferBindMountNode(&w, view, stackView, service, task)
 		pinToWorkTree(&w, view, stackView, service)
-		preferAnonymousVolumeNode(&w, stackView, service, task)
-		awaitAnonymousVolumeNode(&w, stackView, service, task)
-		avoidOlderNodes(&w, stackView, service, task)
+		preferLastNode(&w, stackView, service, task)
 		withVolumeGroup(&w, view, stackView, service)
 		nearSharedPaths(&w, stackView, service)
 		withSpread(&w, stackView, service)
 	}
 	return w
+}
+
+// blockGlobal holds the task of a global service while its node's copy of a volume cannot be used.
+func blockGlobal(w *scheduler.Wanted, view *store.View, stackView reconciler.View, task swarm.Task, id swarm.VolumeID, kept []swarm.KeptVolume) {
+	if slices.ContainsFunc(kept, func(v swarm.KeptVolume) bool { return v.Node == task.Node && view.HoldOn(v).Exclusive }) {
+		w.Blocked = "volume " + view.VolumeName(id).Shown() + " is being backed up or restored"
+	}
+	blockUntilRestored(w, view, stackView, id, kept)
+	blockUntilRecovered(w, view, id)
 }
 
 // colocateWithOwner keeps tasks that share a network, PID or IPC namespace on the same node. If the

@@ -17,6 +17,7 @@ const databaseStopGrace = 2 * time.Minute
 // other runs, it keeps the health check and the hooks. An idle task does not start the service's
 // program, and only hosts commands. service.Backup must be set.
 func RestoreSpec(id swarm.TaskID, service swarm.Service, r swarm.Restore, idle bool) swarm.TaskSpec {
+	service = service.ReplicaWith(r.Service.Stack(), r.Volume)
 	// A built-in restore command waits for the server itself. The health check might not pass
 	// before the data is loaded.
 	builtIn := r.Phase == swarm.RestoreLoading && service.Backup.Type != ""
@@ -42,6 +43,7 @@ func RestoreSpec(id swarm.TaskID, service swarm.Service, r swarm.Restore, idle b
 	readsVolume := r.Staging.UpgradeFrom != "" && r.Staging.UpgradeTo == "" // the old server of an upgrade
 	spec.Mounts = slices.Clone(spec.Mounts)
 	for i, mount := range spec.Mounts {
+		spec.Mounts[i].Implicit = 0
 		switch id := swarm.NewVolumeID(r.Service.Stack(), mount.Source); {
 		case mount.Kind != swarm.MountVolume || mount.Source == "":
 		case id == r.Volume && !readsVolume:

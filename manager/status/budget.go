@@ -38,7 +38,7 @@ func (s Snapshot) DrainWaits(node swarm.NodeID, with []swarm.NodeID) (waits []st
 			}
 		}
 	}
-	return slices.Concat(waits, s.jobWaits(node), s.lineageWaits(node))
+	return slices.Concat(waits, s.jobWaits(node))
 }
 
 // moveWait describes the job or the member of a quorum group that the move of a volume waits for, or returns "".

@@ -76,7 +76,7 @@ func (p *protected) checkFailover() DataCheck {
 		how = "at the request of " + f.By
 	}
 	lost := "no writes were lost"
-	if data := p.strayData(f.From); data.Path != "" && !p.tookAnonymousVolumes(f.From) {
+	if data := p.strayData(f.From); data.Path != "" {
 		lost = "ALL data in " + data.Path + " was lost, because it was outside the volume"
 	} else if f.Loss > 0 {
 		lost = "up to " + atMost(f.Loss) + " of writes were lost"

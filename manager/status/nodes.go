@@ -38,8 +38,6 @@ type Node struct {
 	Waits        []string          `json:"waits,omitempty" doc:"tasks that a drain stops only once a job has finished or another member of their quorum group serves, and replicas whose anonymous volumes are being copied; only when a single node is requested"`
 	Moves        []string          `json:"moves,omitempty" doc:"volumes that a drain would move, with their destinations; only when a single node is requested"`
 
-	AnonymousVolumes []string `json:"anonymousVolumes,omitempty" doc:"replicas whose anonymous volumes have files on the node, with their paths; only when a single node is requested"`
-
 	CannotBuild string `json:"cannotBuild,omitempty" doc:"why the node cannot build images"`
 
 	Raft string `json:"raft,omitempty" enum:"voter,nonvoter,unreachable" doc:"present while the node is a member of Raft, which follows its role with a delay"`

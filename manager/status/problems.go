@@ -98,7 +98,6 @@ func (s Snapshot) problems(stacks []Stack) []Problem {
 		s.lostDirectoryProblems(),
 		s.awaitedVolumeProblems(),
 		s.constraintProblems(),
-		s.anonymousMoveProblems(),
 		s.dataProblems(),
 		s.maskProblems(),
 		s.strayDataProblems(),

@@ -241,7 +241,6 @@ func (p *placedSet) hasVolumeOn(replica placedReplica, node *swarm.Node) bool {
 // for data in host directories.
 func (p *placedSet) actionFor(m move) (next Action, note string) {
 	name := swarm.SlotName(m.service.Name, m.Slot)
-	_, anonymous := m.service.AnonymousData()
 	switch {
 	case spread.Stateless(m.service):
 		return commandOnly("gitswarm stack rebalance " + string(p.stack)), ""
@@ -250,7 +249,7 @@ func (p *placedSet) actionFor(m move) (next Action, note string) {
 			break
 		}
 		return Action{}, "No command can move " + name + " with its data; keep the data in a named volume"
-	case !anonymous && !p.hasVolumeHere(m.placedReplica): // its volumes are network shares
+	case !p.hasVolumeHere(m.placedReplica): // its volumes are network shares
 		return restart(m.Service), ""
 	}
 	sibling := func(r placedReplica) bool { return r.Service == m.Service && r.Slot != m.Slot && r.node == m.node }

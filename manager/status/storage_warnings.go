@@ -1,8 +1,6 @@
 package status
 
 import (
-	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 
@@ -45,7 +43,7 @@ func RunApart(tasks []swarm.Task, a, b string) bool {
 }
 
 // ScaleWarnings returns a warning for each single-writer service that would get more than one
-// replica, and for each service that would lose replicas with data in an anonymous volume.
+// replica.
 func (s Snapshot) ScaleWarnings(r swarm.StackRecord, replicas map[string]int) []swarm.Finding {
 	if len(replicas) == 0 {
 		return nil
@@ -54,31 +52,11 @@ func (s Snapshot) ScaleWarnings(r swarm.StackRecord, replicas map[string]int) []
 	var found []swarm.Finding
 	for _, name := range slices.Sorted(maps.Keys(replicas)) {
 		service, _ := content.Service(name)
-		if text := cmp.Or(s.scaleDownWarning(r, service, replicas[name]), service.ScaleWarning(replicas[name])); text != "" {
+		if text := service.ScaleWarning(replicas[name]); text != "" {
 			found = append(found, swarm.Finding{Rule: "services." + name + ".deploy", Class: swarm.Warned, Service: name, Text: text})
 		}
 	}
 	return found
-}
-
-// scaleDownWarning names the anonymous data that a change to a number of replicas deletes, or returns "". The
-// reconciler keeps it at zero replicas, and for a service that writes to bind mounts.
-func (s Snapshot) scaleDownWarning(r swarm.StackRecord, service swarm.Service, replicas int) string {
-	mount, has := service.AnonymousData()
-	if !has || replicas == 0 || replicas == r.Scale[service.Name] || service.WritesFolders() {
-		return ""
-	}
-	slots := make(map[int]bool)
-	for _, t := range s.Tasks[r.Name] {
-		if t.Service.Name() == service.Name && t.Run == nil && !t.Status.Healthy.IsZero() && t.Desired < swarm.DesiredRemove {
-			slots[t.Slot] = true
-		}
-	}
-	if len(slots) <= replicas {
-		return ""
-	}
-	return fmt.Sprintf("scaling %s to %d removes %d of its replicas, whose data in the anonymous volume at %s is deleted",
-		service.Name, replicas, len(slots)-replicas, mount.Target)
 }
 
 // withStorageWarnings extends a list of warnings with those that depend on the stack's current

@@ -3,7 +3,6 @@ package status
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -33,19 +32,5 @@ func TestStatusWarnsAboutDataSplitAcrossNodes(t *testing.T) {
 	}
 	if got := warnings("n2", 2); !strings.Contains(got, "share the host path /srv/uploads") || !strings.Contains(got, "db writes volume data") {
 		t.Errorf("got warnings %s, want one for the host path and one for the volume", got)
-	}
-}
-
-func TestScaleWarnsOfAnonymousDataThatItDeletes(t *testing.T) {
-	stack := &swarm.Stack{Services: []swarm.Service{{Name: "db", Mode: swarm.Replicated, Replicas: 3, Image: swarm.ImageFacts{Volumes: []string{"/data"}}}}}
-	s := Snapshot{Content: func(swarm.Digest) (*swarm.Stack, bool) { return stack, true }, Tasks: map[swarm.StackName][]swarm.Task{}}
-	for _, slot := range []int{1, 1, 2, 3} {
-		s.Tasks["shop"] = append(s.Tasks["shop"], swarm.Task{Service: "shop/db", Slot: slot, Status: swarm.TaskStatus{Healthy: time.Unix(1, 0)}})
-	}
-	record := swarm.StackRecord{Name: "shop", Accepted: swarm.Rendered{Content: "v1"}}
-	for replicas, want := range []int{0, 1, 1, 0, 0} {
-		if got := s.ScaleWarnings(record, map[string]int{"db": replicas}); len(got) != want {
-			t.Errorf("%d replicas: got %v, want %d warnings", replicas, got, want)
-		}
 	}
 }

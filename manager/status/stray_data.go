@@ -11,13 +11,8 @@ import (
 var (
 	codeDataUnprotected = define(Definition{
 		Code: "data-unprotected", Kind: "WARN", Severity: Warning,
-		Meaning: "A service has file backups or a standby copy, but its database, or its only data, is outside its named volumes.",
+		Meaning: "A service has file backups or a standby copy, but its database is in its container, outside its volumes.",
 		Remedy:  "Mount a new named volume at the path, and back up that one. The files are copied into it.",
-	})
-	codeDataOutside = define(Definition{
-		Code: "data-outside-volumes", Kind: "WARN", Severity: Info,
-		Meaning: "A service with file backups or a standby copy also has files in an anonymous volume, which neither includes.",
-		Remedy:  "Mount a new named volume at the path to keep the files, or a tmpfs to discard them.",
 	})
 )
 
@@ -59,18 +54,9 @@ func copiesOfFiles(service swarm.Service) string {
 }
 
 func strayDataProblem(service swarm.ServiceID, data swarm.StrayData, lacking string) Problem {
-	where := "an anonymous volume"
-	if data.Layer {
-		where = "its container"
-	}
-	p := Problem{Code: codeDataOutside, Subject: string(service), Service: service}
-	p.Text = fmt.Sprintf("its files in %s are in %s, outside its %s", data.Path, where, lacking)
+	p := Problem{Code: codeDataUnprotected, Subject: string(service), Service: service}
+	p.Text = fmt.Sprintf("its data in %s is in its container, outside its %s", data.Path, lacking)
 	options := []Option{{Kind: "place", Text: "Mount a NEW named volume at " + data.Path + ", and back up that one; the files are copied into it"}}
-	if data.IsMainData() {
-		p.Code, p.Text = codeDataUnprotected, fmt.Sprintf("its data in %s is in %s, outside its %s", data.Path, where, lacking)
-	} else {
-		options = append(options, Option{Kind: "place", Text: "If the files need not be kept, mount a tmpfs there"})
-	}
 	if data.Only {
 		p.Text += "; its named volume is empty"
 	}
@@ -81,7 +67,7 @@ func strayDataProblem(service swarm.ServiceID, data swarm.StrayData, lacking str
 // strayData returns the main data that a service of the volume has outside its volumes on a node.
 func (p *protected) strayData(node swarm.NodeID) swarm.StrayData {
 	for _, service := range slices.Concat(p.standbyOf, p.backedUpBy) {
-		if data := unprotected.Data(p.Tasks[p.stack.Name], swarm.NewServiceID(p.stack.Name, service.Name), node); data.IsMainData() {
+		if data := unprotected.Data(p.Tasks[p.stack.Name], swarm.NewServiceID(p.stack.Name, service.Name), node); data.Path != "" {
 			return data
 		}
 	}
@@ -99,13 +85,4 @@ func (p *protected) discountEmptyCopies(view *Protection) {
 		view.Backup, view.Offsite = nil, nil
 	}
 	view.Newest = view.Backup
-}
-
-// tookAnonymousVolumes reports whether the anonymous volumes of a service with a standby copy have followed it
-// from a node, or are about to.
-func (p *protected) tookAnonymousVolumes(from swarm.NodeID) bool {
-	return slices.ContainsFunc(p.Tasks[p.stack.Name], func(t swarm.Task) bool {
-		own := slices.ContainsFunc(p.standbyOf, func(service swarm.Service) bool { return service.Name == t.Service.Name() })
-		return own && t.LineageMove != nil && t.LineageMove.From == from && t.LineageMove.Stage != swarm.LineageSkipped
-	})
 }

@@ -127,6 +127,9 @@ func (ch *change) desire(d swarm.Desire) {
 	if t.Status.State == swarm.TaskNew {
 		ch.place(&t, d)
 	}
+	if t.Implicit == nil {
+		t.Implicit = d.Implicit
+	}
 	if d.Reload != nil && t.Status.State.Live() {
 		t.Take(*d.Reload)
 	}
@@ -313,6 +316,7 @@ func (ch *change) gone(record swarm.StackRecord) {
 // stays as it ended; a report that tells nothing new touches nothing.
 func (ch *change) reportStatus(r ReportStatus) error {
 	for _, report := range r.Tasks {
+		ch.noteWrites(report.Task, report.Status.Writes)
 		t, ok := ch.tasks.get(report.Task)
 		if !ok || !t.Status.State.Live() || report.Status.State < t.Status.State {
 			continue
@@ -334,7 +338,7 @@ func (ch *change) reportStatus(r ReportStatus) error {
 func merge(old, report swarm.TaskStatus, now time.Time) swarm.TaskStatus {
 	next := report
 	next.Since, next.Started, next.Healthy = old.Since, old.Started, old.Healthy
-	next.Drained = old.Drained || report.Drained
+	next.Drained, next.Writes = old.Drained || report.Drained, old.Writes
 	next.OOM, next.OOMKills = old.OOM || report.OOM, max(old.OOMKills, report.OOMKills)
 	if next.OOMKills == old.OOMKills {
 		next.LastOOMKill = old.LastOOMKill

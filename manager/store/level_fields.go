@@ -491,6 +491,13 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.ImageFacts]("DataDir"):            continuous.Level,
 		fieldOf[swarm.VolumeCopy]("Postgres"):           continuous.Level,
 
+		fieldOf[swarm.AssignedTask]("Implicit"): swarm.DefaultsLevel,
+		fieldOf[swarm.Desire]("Implicit"):       swarm.DefaultsLevel,
+		fieldOf[swarm.Mount]("Implicit"):        swarm.DefaultsLevel,
+		fieldOf[swarm.Task]("Implicit"):         swarm.DefaultsLevel,
+		fieldOf[swarm.TaskStatus]("Writes"):     swarm.DefaultsLevel,
+		fieldOf[swarm.Volume]("Implicit"):       swarm.DefaultsLevel,
+
 		// These are only in snapshots.
 		fieldOf[meta]("Audits"):                        swarm.VariablesLevel,
 		fieldOf[row]("Registry"):                       8,

@@ -40,9 +40,6 @@ func (t *term) stackDataOf(ctx context.Context, view *store.View, name swarm.Sta
 		for _, m := range service.Task.Mounts {
 			d.addMount(view, service, m)
 		}
-		if m, holdsData := service.AnonymousData(); holdsData {
-			d.skip(service.Name+":"+m.Target, "it is an anonymous volume; give it a name")
-		}
 	}
 	slices.Sort(d.volumes)
 	d.volumes = slices.DeleteFunc(slices.Compact(d.volumes), func(id swarm.VolumeID) bool { return d.skips(view.VolumeName(id).Shown()) })

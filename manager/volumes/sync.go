@@ -79,7 +79,7 @@ func (m *Mover) catchUp(ctx context.Context, move Move, tracker *progressTracker
 	}
 }
 
-// precopyVolumes copies the volumes of a move, and the anonymous ones of its replicas, while they are in use.
+// precopyVolumes copies the volumes of a move while they are in use.
 func (m *Mover) precopyVolumes(ctx context.Context, move Move, tracker *progressTracker) error {
 	err := m.converge(ctx, func() (swarm.SyncResult, error) {
 		return m.sync(ctx, move, swarm.SyncLive, func(p swarm.SyncProgress) { tracker.progress(ctx, false, min(p.Done, move.Size)) })
@@ -88,7 +88,7 @@ func (m *Mover) precopyVolumes(ctx context.Context, move Move, tracker *progress
 	if onlyLongerStop := reported && failed.Failure == swarm.SyncPauseTooLong || isSourceFull(err, move); err != nil && !onlyLongerStop {
 		return err
 	}
-	return m.sendLineages(ctx, move, false)
+	return nil
 }
 
 // converge repeats a live sync until another pass would not shorten the final one.
@@ -168,9 +168,6 @@ func (m *Mover) transferRest(ctx context.Context, move Move) error {
 	syncer := m.syncer()
 	taken, err := finalCopy(ctx, syncer, move)
 	if err == nil && taken.IsZero() {
-		if err := m.sendLineages(ctx, move, true); err != nil {
-			return errors.New(err.Error()) // not a reason to copy the named volumes in another way
-		}
 		var result swarm.SyncResult
 		tracker := &progressTracker{mover: m, move: move, reportedAt: time.Now()}
 		mode := swarm.SyncFinal

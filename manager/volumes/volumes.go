@@ -47,11 +47,6 @@ type Config struct {
 	Arriving func(context.Context, Move)
 	// Contents loads a rendered stack, for its quorum groups. Optional.
 	Contents func(context.Context, swarm.Digest) (*swarm.Stack, error)
-
-	// Lineages moves anonymous volumes. Without it, a replica starts with new ones on another node.
-	Lineages LineageAgents
-	// LineagesOf returns the lineages of the replicas that a move takes along. Required with Lineages.
-	LineagesOf func(context.Context, Move) []swarm.TaskID
 }
 
 // A Mover executes the volume moves recorded in the Raft log. It lives for one leader term.
@@ -61,8 +56,6 @@ type Mover struct {
 	precopies chan struct{}                 // semaphore
 	started   time.Time                     // of the term, by the cluster's clock
 	done      sync.WaitGroup
-
-	lineageJobs map[swarm.TaskID]*lineageJob
 }
 
 // New returns a Mover.
@@ -78,7 +71,6 @@ func New(config Config) *Mover {
 	}
 	return &Mover{
 		Config: config, copies: make(map[string]context.CancelFunc), precopies: make(chan struct{}, maxPrecopies), started: config.Store.Now(),
-		lineageJobs: make(map[swarm.TaskID]*lineageJob),
 	}
 }
 
@@ -125,7 +117,7 @@ func (m *Mover) Run(ctx context.Context) error {
 	defer m.done.Wait()
 	c := controller.Poll("volume-moves", 0, m.step)
 	c.Store = m.Store
-	return controller.Run(ctx, m.Log, c, controller.Controller{Name: "anonymous-volume-moves", Store: m.Store, Reconcile: m.stepLineages})
+	return controller.Run(ctx, m.Log, c)
 }
 
 // step advances each move as far as possible without blocking.
@@ -226,7 +218,10 @@ func (m *Mover) stop(ctx context.Context, view *store.View, users []swarm.Task, 
 	for _, decide := range decides {
 		for _, desire := range decide.Decision.Desire {
 			task, _ := view.Task(desire.Task)
-			decide.Decision.Events = append(decide.Decision.Events, taskEvent(task, "stops while its volume moves to node "+string(to)))
+			decide.Decision.Events = append(decide.Decision.Events, swarm.Event{
+				Kind: "task", Stack: task.Service.Stack(), Service: task.Service.Name(), Task: task.ID, Node: task.Node,
+				Text: swarm.SlotName(task.Service.Name(), task.Slot) + " stops while its volume moves to node " + string(to),
+			})
 		}
 		_, err := m.Store.Propose(ctx, store.Command{Decide: &decide})
 		errs = append(errs, err)

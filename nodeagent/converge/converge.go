@@ -66,6 +66,8 @@ type Observed struct {
 	DataChange swarm.DirectoryChange // likewise
 
 	Stray *swarm.StrayData // nil while the last report stands
+
+	Writes swarm.Writes // to its implicit volumes
 }
 
 // Refusal is why a task could not be prepared or started.

@@ -13,9 +13,11 @@ import (
 // the manager.
 func Status(want *swarm.AssignedTask, seen Observed) swarm.TaskStatus {
 	if !seen.Last.State.Live() {
+		seen.Last.Writes = seen.Last.Writes.With(seen.Writes)
 		return seen.Last
 	}
 	status := derive(want, seen)
+	status.Writes = seen.Last.Writes.With(seen.Writes)
 	if status.State.Running() && seen.OOMKills > 0 {
 		status.OOMKills, status.Message = seen.OOMKills, withOOMKills(status.Message, seen.OOMKills)
 	}
@@ -27,7 +29,7 @@ func Status(want *swarm.AssignedTask, seen Observed) swarm.TaskStatus {
 	if status.EmptyMounts = seen.EmptyMounts; status.State == swarm.TaskPreparing && seen.MissingDirectory != "" {
 		status.MissingDirectory, status.Message = seen.MissingDirectory, seen.Awaits
 	}
-	status.Stray = *cmp.Or(seen.Stray, &seen.Last.Stray) // it outlasts the container, as an anonymous volume does
+	status.Stray = *cmp.Or(seen.Stray, &seen.Last.Stray) // it outlasts the container
 	status.Reloads = seen.Last.Reloads
 	if status.State == swarm.TaskHealthy {
 		status.Reloads = seen.Reload

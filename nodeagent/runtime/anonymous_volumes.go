@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/containerd/errdefs"
 
@@ -17,8 +16,8 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// The anonymous volumes of a replica belong to its lineage: the tasks that follow one another on this
-// node, see swarm.Task.Lineage. A container claims volumes when it is created, and the lineage records
+// A replica's anonymous volumes that are not implicit volumes, such as caches and build output, belong to its
+// lineage: the tasks that follow one another on this node, see swarm.Task.Lineage. A container claims volumes when it is created, and the lineage records
 // them only when it starts. A container that never starts therefore changes nothing.
 
 // lineageFile is in a lineage's directory, where it records the volumes, and in a container's, where it
@@ -44,7 +43,8 @@ func (a anonymousVolume) samePlace(other anonymousVolume) bool {
 
 func (p paths) lineagesDir() string { return filepath.Join(p.config.Dir, "anonymous") }
 
-func (p paths) lineageDir(id swarm.TaskID) string {
+// LineageDir returns the directory with the scratch volumes of a lineage. It may not exist.
+func (p paths) LineageDir(id swarm.TaskID) string {
 	return filepath.Join(p.lineagesDir(), containerID(id))
 }
 
@@ -65,7 +65,7 @@ func (v *volumeStore) claimAnonymousVolumes(ctx context.Context, b *blueprint, i
 	if b.Lineage == "" {
 		return nil, nil
 	}
-	home := v.lineageDir(b.Lineage)
+	home := v.LineageDir(b.Lineage)
 	defer v.lockVolume(home)()
 	known, err := readLineage(home)
 	if err != nil {
@@ -124,7 +124,7 @@ func (v *volumeStore) takeOverAnonymousVolumes(ctx context.Context, id swarm.Tas
 	if prepared, err := os.ReadFile(filepath.Join(v.dir(containerID(id)), preparesFile)); err == nil {
 		id = swarm.TaskID(prepared)
 	}
-	if err := v.recordAnonymousVolumes(ctx, id); err != nil {
+	if err := errors.Join(v.convertPredecessor(ctx, id), v.recordAnonymousVolumes(ctx, id)); err != nil {
 		return environmentError("take over anonymous volumes: %w", err)
 	}
 	return nil
@@ -137,17 +137,10 @@ func (v *volumeStore) recordAnonymousVolumes(ctx context.Context, id swarm.TaskI
 	if err != nil || next.ID == "" {
 		return err
 	}
-	home := v.lineageDir(next.ID)
+	home := v.LineageDir(next.ID)
 	defer v.lockVolume(home)()
 	known, err := readLineage(home)
 	if err != nil {
-		return err
-	}
-	if err := os.Remove(filepath.Join(home, movedFile)); err == nil {
-		if err := syncDir(home); err != nil {
-			return err
-		}
-	} else if !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	containers, err := v.list(ctx)
@@ -179,7 +172,7 @@ func (v *volumeStore) copyFromFirstContainer(ctx context.Context, id swarm.TaskI
 		if volume.Image != "" {
 			continue
 		}
-		at := place{volume: filepath.Join(v.lineageDir(claim.ID), volume.Dir, dataDir)}
+		at := place{volume: filepath.Join(v.LineageDir(claim.ID), volume.Dir, dataDir)}
 		if err := v.copyLayer(ctx, claim.ID, id, volume.Target, at, false); err != nil && !errdefs.IsNotFound(err) {
 			return fmt.Errorf("copy %s from %s: %w", volume.Target, claim.ID, err)
 		}
@@ -193,7 +186,11 @@ func (r *Runtime) SaveAnonymousVolumes(ctx context.Context, c Container) error {
 	ctx = r.namespaced(ctx)
 	t, unlock := r.lock(c.ID)
 	defer unlock()
-	if c.Lineage != c.ID || !pathExists(r.dir(t.cid)) || pathExists(filepath.Join(r.lineageDir(c.Lineage), lineageFile)) {
+	if implicit := c.Spec.ImplicitVolumes(); len(implicit) > 0 {
+		_, err := r.convert(ctx, c.ID, implicit)
+		return err
+	}
+	if c.Lineage != c.ID || !pathExists(r.dir(t.cid)) || pathExists(filepath.Join(r.LineageDir(c.Lineage), lineageFile)) {
 		return nil
 	}
 	name, err := imageName(c.Spec.Image, c.Spec.Manifest)
@@ -227,12 +224,9 @@ func (r *Runtime) PruneAnonymousVolumes(lineages func() []swarm.TaskID) error {
 	}
 	for _, entry := range entries {
 		home := filepath.Join(r.lineagesDir(), entry.Name())
-		switch retired, expiryErr := r.expireLineage(home, time.Now()); {
-		case retired:
-			err = errors.Join(err, expiryErr)
-		case live[entry.Name()]:
+		if live[entry.Name()] {
 			err = errors.Join(err, r.pruneLineage(home))
-		default:
+		} else {
 			err = errors.Join(err, os.RemoveAll(home))
 		}
 	}

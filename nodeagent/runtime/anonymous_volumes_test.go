@@ -24,7 +24,7 @@ func newReplicaWithVolume(t *testing.T) *replicaWithVolume {
 		if err := shared.runtime.PruneAnonymousVolumes(func() []swarm.TaskID { return nil }); err != nil {
 			t.Error(err)
 		}
-		gone(t, shared.runtime.lineageDir(r.lineage))
+		gone(t, shared.runtime.LineageDir(r.lineage))
 	})
 	return r
 }
@@ -115,7 +115,7 @@ func TestAnonymousVolumesOutliveContainersAndBuildOutputFollowsTheImage(t *testi
 	r.remove(second)
 	r.expect(r.next(oldSpec, "echo done", modules), "done")
 	r.remove(first)
-	if left, _ := filepath.Glob(filepath.Join(shared.runtime.lineageDir(r.lineage), "*", dataDir)); len(left) != 2 {
+	if left, _ := filepath.Glob(filepath.Join(shared.runtime.LineageDir(r.lineage), "*", dataDir)); len(left) != 2 {
 		t.Errorf("the lineage has %v, want the second image's build output deleted", left)
 	}
 }

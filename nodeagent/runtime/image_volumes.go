@@ -22,8 +22,10 @@ func (v *volumeStore) addImplicitMounts(ctx context.Context, b *blueprint, im *i
 	if err != nil {
 		return err
 	}
+	implicit := b.Spec.ImplicitVolumes()
 	b.Spec.Mounts = append(slices.DeleteFunc(slices.Clone(b.Spec.Mounts), func(m swarm.Mount) bool {
-		return m.Anonymous() && slices.ContainsFunc(inherited, func(named swarm.Mount) bool { return named.Target == m.Target })
+		unnamed := m.Anonymous() || m.Implicit != 0
+		return m.Implicit == swarm.ImplicitImage || unnamed && slices.ContainsFunc(inherited, func(named swarm.Mount) bool { return named.Target == m.Target })
 	}), inherited...)
 
 	volumes := b.Spec.ImageVolumes(sortedKeys(b.image.Volumes))
@@ -31,7 +33,12 @@ func (v *volumeStore) addImplicitMounts(ctx context.Context, b *blueprint, im *i
 		return nil
 	}
 	err = v.pulled.viewImage(ctx, im, func(root *os.File) error {
-		b.Spec.Mounts = append(b.Spec.Mounts, mountableVolumes(root.Name(), b.Spec, volumes)...)
+		for _, mount := range mountableVolumes(root.Name(), b.Spec, volumes) {
+			if at := slices.IndexFunc(implicit, func(m swarm.Mount) bool { return m.Target == mount.Target }); at >= 0 {
+				mount = implicit[at]
+			}
+			b.Spec.Mounts = append(b.Spec.Mounts, mount)
+		}
 		return nil
 	})
 	if err != nil {

@@ -71,12 +71,17 @@ func (v *volumeStore) mountedBy(ctx context.Context, id swarm.TaskID) (targets [
 	if err != nil {
 		return nil, nil, err
 	}
+	implicit, _, err := v.implicitVolumesOf(id)
+	if err != nil {
+		return nil, nil, err
+	}
 	own = make(map[string]string)
 	for _, m := range mounts {
 		target := filepath.Clean(m.Destination)
 		targets = append(targets, target)
 		delete(own, target)
-		if within(m.Source, filepath.Join(v.dir(containerID(id)), "volumes")) || within(m.Source, v.lineagesDir()) {
+		isImplicit := slices.ContainsFunc(implicit, func(i swarm.Mount) bool { return m.Source == filepath.Join(v.implicitDir(i), dataDir) })
+		if isImplicit || within(m.Source, filepath.Join(v.dir(containerID(id)), "volumes")) || within(m.Source, v.lineagesDir()) {
 			own[target] = m.Source
 		}
 	}

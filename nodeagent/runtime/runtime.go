@@ -33,6 +33,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/nodeagent/internal/logstore"
 	"github.com/gitswarm/gitswarm/nodeagent/internal/treestore"
+	"github.com/gitswarm/gitswarm/nodeagent/internal/unwritten"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime/shim"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime/tasklog"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -143,6 +144,8 @@ func Open(ctx context.Context, config Config) (_ *Runtime, err error) {
 	r.work.Go(func() { r.runLayerGC(r.ctx) })
 	r.ensureReserve()
 	r.volumeStore = &volumeStore{paths: r.paths, client: r.client, log: r.log, pulled: r.imageStore, list: r.List}
+	r.firstWrites, r.watcher = make(chan struct{}, 1), unwritten.NewWatcher(r.noteFirstWrite)
+	r.work.Go(func() { _ = r.watcher.Run(r.ctx) }) // it returns nil
 	if err := r.group(r.namespaced(ctx)); err != nil {
 		return nil, err
 	}

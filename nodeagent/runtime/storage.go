@@ -16,6 +16,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/security/secretspec"
 	"github.com/gitswarm/gitswarm/internal/security/tmpfs"
+	"github.com/gitswarm/gitswarm/nodeagent/internal/unwritten"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -32,6 +33,9 @@ func (r *Runtime) prepareMounts(ctx context.Context, b *blueprint, im *image) ([
 	if err != nil {
 		return nil, err
 	}
+	if err := r.claimImplicitVolumes(ctx, b); err != nil {
+		return nil, environmentError("prepare anonymous volumes: %w", err)
+	}
 	if err := r.addImplicitMounts(ctx, b, im); err != nil {
 		return nil, err
 	}
@@ -46,8 +50,12 @@ func (r *Runtime) prepareMounts(ctx context.Context, b *blueprint, im *image) ([
 		case swarm.MountTmpfs:
 			continue
 		case swarm.MountVolume:
+			isNew := m.Implicit != 0 && !pathExists(r.implicitDir(m))
 			if source = anonymous[m.Target]; source == "" {
 				source, err = r.volumeFor(ctx, b, im, m, i)
+			}
+			if err == nil && isNew {
+				err = unwritten.Mark(r.implicitDir(m))
 			}
 			if m.Source != "" {
 				volumes = append(volumes, string(swarm.NewVolumeID(b.ID.VolumeStack(b.Service), m.Source)))

@@ -41,18 +41,15 @@ func (r *Runtime) StrayData(ctx context.Context, id swarm.TaskID, named []string
 	}
 
 	c := straydata.Container{
-		Root: open(fmt.Sprintf("/proc/%d/root", l.task.Pid())), Anonymous: map[string]fs.FS{}, Named: map[string]fs.FS{},
+		Root: open(fmt.Sprintf("/proc/%d/root", l.task.Pid())), Named: map[string]fs.FS{},
 		Started: r.startedAt(containerID(id)).Add(-time.Second), // file times come from a coarser clock
 	}
 	for _, m := range spec.Mounts {
-		target, volumes := path.Clean(m.Destination), c.Named
-		c.Mounts = append(c.Mounts, target)
-		if within(m.Source, r.lineagesDir()) && holdsData(target) {
-			volumes = c.Anonymous
-		} else if !slices.Contains(named, target) {
+		target := path.Clean(m.Destination)
+		if c.Mounts = append(c.Mounts, target); !slices.Contains(named, target) {
 			continue
 		}
-		if volumes[target] = open(m.Source); volumes[target] == nil {
+		if c.Named[target] = open(m.Source); c.Named[target] == nil {
 			return swarm.StrayData{}, fmt.Errorf("the volume at %s is not a readable directory", target)
 		}
 	}

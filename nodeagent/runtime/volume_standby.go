@@ -17,27 +17,18 @@ func (v *volumeStore) StandbyDir() string { return filepath.Join(v.config.Dir, "
 
 // VolumePath returns the directory that holds a volume's data and stamp. It may not exist.
 func (v *volumeStore) VolumePath(id swarm.VolumeID) (string, error) {
-	if lineage, anonymous := swarm.LineageOf(id); anonymous {
-		return v.lineageDir(lineage), nil
-	}
 	name, err := volumeDir(id)
 	return filepath.Join(v.config.Dir, "volumes", name), err
 }
 
 // CheckUnused returns ErrVolumeUsed if a live container mounts the volume.
 func (v *volumeStore) CheckUnused(ctx context.Context, id swarm.VolumeID) error {
-	if lineage, anonymous := swarm.LineageOf(id); anonymous {
-		return v.checkLineageUnused(ctx, lineage)
-	}
 	return v.checkUnused(ctx, id)
 }
 
 // ReplaceVolume makes dir a volume. If the volume exists, it is retired first, which fails if a
 // live container mounts it.
 func (v *volumeStore) ReplaceVolume(ctx context.Context, id swarm.VolumeID, dir string) error {
-	if lineage, anonymous := swarm.LineageOf(id); anonymous {
-		return v.replaceLineage(ctx, lineage, dir)
-	}
 	path, err := v.VolumePath(id)
 	if err != nil {
 		return err

@@ -2,6 +2,7 @@ package runtime
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -9,6 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/gitswarm/gitswarm/internal/testhook"
+	"github.com/gitswarm/gitswarm/internal/util/fsutil/atomicfile"
+	"github.com/gitswarm/gitswarm/nodeagent/internal/unwritten"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -19,7 +22,7 @@ func init() { testhook.OpenVolumeStore = openStandaloneVolumes }
 type standaloneVolumes struct{ *volumeStore }
 
 func openStandaloneVolumes(dir string, list func(context.Context) ([]Observed, error)) (any, error) {
-	store := &volumeStore{paths: paths{Config{Dir: dir}}, log: slog.New(slog.DiscardHandler), list: list}
+	store := &volumeStore{paths: paths{Config{Dir: dir}}, log: slog.New(slog.DiscardHandler), list: list, firstWrites: make(chan struct{}, 1)}
 	store.simulatedDisk = &unix.Statfs_t{Bsize: 1 << 20, Blocks: 1 << 20, Bfree: 1 << 20, Bavail: 1 << 20} // whatever the host has free
 	return standaloneVolumes{store}, os.MkdirAll(filepath.Join(dir, "volumes"), 0o711)
 }
@@ -41,7 +44,10 @@ func (v standaloneVolumes) Mount(c Container, root string) (dirs map[string]stri
 			mount.Source = filepath.Join(root, mount.Source)
 			dirs[mount.Target], err = bindSource(mount)
 		case mount.Kind == swarm.MountVolume && mount.Source != "":
-			dirs[mount.Target], err = v.CreateVolume(id)
+			isNew := mount.Implicit != 0 && !pathExists(v.implicitDir(mount))
+			if dirs[mount.Target], err = v.CreateVolume(id); err == nil && isNew {
+				err = unwritten.Mark(v.implicitDir(mount))
+			}
 			record = append(record, id+"\n"...)
 		}
 		if err != nil {
@@ -52,5 +58,9 @@ func (v standaloneVolumes) Mount(c Container, root string) (dirs map[string]stri
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	return dirs, writeRecord(filepath.Join(dir, volumesFile), record)
+	err = v.writeImplicitVolumes(c.ID, c.Spec.ImplicitVolumes(), atomicfile.Options{NoSync: true})
+	return dirs, errors.Join(err, writeRecord(filepath.Join(dir, volumesFile), record))
 }
+
+// NoteWrite must be called after a simulated container has written to a volume.
+func (v standaloneVolumes) NoteWrite() { v.noteFirstWrite("") }

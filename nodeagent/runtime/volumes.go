@@ -21,6 +21,7 @@ import (
 	"github.com/moby/locker"
 	"golang.org/x/sys/unix"
 
+	"github.com/gitswarm/gitswarm/nodeagent/internal/unwritten"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -37,6 +38,9 @@ type volumeStore struct {
 	list   func(context.Context) ([]Observed, error) // all containers
 
 	locks locker.Locker // by path: held while a volume is filled
+
+	watcher     *unwritten.Watcher // of implicit volumes; nil in a simulation
+	firstWrites chan struct{}
 
 	asideSizes sync.Map // asideSize by asideEntry.key
 
@@ -220,7 +224,7 @@ func (v *volumeStore) volumeFor(ctx context.Context, b *blueprint, im *image, m 
 		}
 	}
 	fromHost := false
-	if !b.Spec.ForRestore() && (m.Subpath == "" || m.MakeSubpath) {
+	if !b.Spec.ForRestore() && m.Implicit == 0 && (m.Subpath == "" || m.MakeSubpath) {
 		if fromHost, err = v.planHostCopy(b, m, at); err == nil && !fromHost && !m.ReadOnly {
 			err = v.planInherit(ctx, b, m.Target, at)
 		}

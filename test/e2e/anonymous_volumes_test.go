@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"fmt"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -11,7 +10,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
 )
 
-func TestImageVolumeLastsAsLongAsItsService(t *testing.T) {
+func TestImageVolumeKeepsItsDataUntilANamedVolumeTakesItOver(t *testing.T) {
 	config := v1.Config{Entrypoint: []string{"/app"}, Env: []string{"PATH=/"}, Volumes: map[string]struct{}{"/rows": {}}}
 	must(t, shared.Push("declares:1", config))
 	stack := func(release, replicas int) map[string]string {
@@ -24,7 +23,7 @@ func TestImageVolumeLastsAsLongAsItsService(t *testing.T) {
 `, release, replicas)}
 	}
 	w := settled(t, stack(1, 1))
-	expect(t, "the warnings", w.run(0, "status", "shop"), "lost if the replica's node fails", "the old one stops before the new one starts")
+	expect(t, "the warnings", w.run(0, "status", "shop"), "the old one stops before the new one starts")
 	w.in("shop/db", "write", "/rows/note", "kept")
 	w.run(0, "restart", "shop", "--wait")
 	w.run(0, "stop", "shop")
@@ -33,19 +32,14 @@ func TestImageVolumeLastsAsLongAsItsService(t *testing.T) {
 	w.run(0, "rollback", "shop", "--wait")
 	expect(t, "what it had written", w.in("shop/db", "cat", "/rows/note"), "kept")
 
-	copies := func() int {
-		found, err := filepath.Glob(filepath.Join(w.Dir, "data", "anonymous", "*", "*", "_data", "note"))
-		must(t, err)
-		return len(found)
-	}
-	if n := copies(); n != 1 {
-		t.Fatalf("the node has %d copies of the data", n)
-	}
+	expect(t, "the volumes", w.run(0, "volume", "ls"), "shop/db.rows")
 	w.wait(w.push(stack(3, 0)), 0)
 	w.wait(w.push(stack(3, 1)), 0)
 	expect(t, "what it had written before it was scaled to 0", w.in("shop/db", "cat", "/rows/note"), "kept")
-	w.wait(w.push(map[string]string{"shop/compose.yaml": web("v1", 0)}), 0)
-	w.until("the data is deleted with the service", func() bool { return copies() == 0 })
+
+	w.wait(w.push(map[string]string{"shop/compose.yaml": strings.Replace(stack(4, 1)["shop/compose.yaml"], "    stop_grace", "    volumes: [rows:/rows]\n    stop_grace", 1) + "volumes: {rows: {}}\n"}), 0)
+	expect(t, "what a named volume at its path has", w.in("shop/db", "cat", "/rows/note"), "kept")
+	w.wait(w.push(stack(5, 1)), 6)
 }
 
 func TestAnonymousVolumeSurvivesARebootAndMovesWithItsReplica(t *testing.T) {

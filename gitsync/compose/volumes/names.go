@@ -8,8 +8,8 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// Names turns anonymous volumes into named volumes of the stack, where a feature or existing data
-// requires that. Unlike an anonymous volume, a named one pins its service to a node.
+// Names turns anonymous volumes into named volumes of the stack, where a key that refers to a volume or existing
+// data requires that. The others become implicit volumes in the cluster; see swarm.Implicit.
 type Names struct {
 	Taken map[string]bool // names used by the stack's other volumes
 	Given []swarm.Volume
@@ -22,7 +22,7 @@ type Names struct {
 func Rebuilt(target string) bool { return swarm.IsBuildOutput(target) }
 
 // Give assigns names to a service's anonymous volumes. If the service has several replicas, its
-// volumes stay anonymous, because a named volume would pin all replicas to one node.
+// volumes stay anonymous, because each replica has its own.
 func (n *Names) Give(service swarm.Service, mounts []swarm.Mount, warn func(target, text string)) {
 	for i, mount := range mounts {
 		if !mount.Anonymous() || mount.ReadOnly || service.Mode.Job() || Rebuilt(mount.Target) {
@@ -38,10 +38,8 @@ func (n *Names) Give(service swarm.Service, mounts []swarm.Mount, warn func(targ
 				n.Given = append(n.Given, swarm.Volume{Name: name})
 				mounts[i].Source = name
 				warn(mount.Target, mount.Target+" is an anonymous volume, so it becomes volume "+name+" of this stack, stored on the node that first uses it; mount a tmpfs if the data does not need to persist")
-				continue
 			}
 		}
-		warn(mount.Target, mount.Target+" is an anonymous volume, so its data survives restarts, updates and moves, but is lost if the replica's node fails; use a named volume to keep it")
 	}
 }
 

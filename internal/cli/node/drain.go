@@ -26,9 +26,9 @@ func nodeDrainCommand(a *cli.App) *cobra.Command {
 			"replica, the old one stops only after its replacement is healthy; otherwise it stops first. If no other\n" +
 			"node has the memory, CPU or label that a task requires, the task keeps running on this node until another\n" +
 			"node can take it. Run `gitswarm ps` to see what is missing.\n\n" +
-			"Named and anonymous volumes move with their replicas: they are copied while the replicas run,\n" +
+			"Volumes move with their replicas: they are copied while the replicas run,\n" +
 			"which then stop briefly. For a quick reboot of a node with large volumes, pass --keep-volumes.\n" +
-			"Replicas with data in named or anonymous volumes then stop and wait for the node.\n\n" +
+			"Replicas with data in volumes then stop and wait for the node.\n\n" +
 			"Some replicas are stopped instead of moved. If a volume that stays, a host port or max_replicas_per_node\n" +
 			"prevents a replica from running elsewhere, gitswarm will stop it until you run `gitswarm node activate`. If a\n" +
 			"replica still runs an older revision because the newer one failed there, gitswarm will stop it permanently.\n\n" +
@@ -70,7 +70,7 @@ func nodeDrainCommand(a *cli.App) *cobra.Command {
 
 // pauseTogether pauses nodes that are drained together, so that no volume moves from one to another.
 func pauseTogether(ctx context.Context, a *cli.App, nodes []status.Node) error {
-	if len(nodes) < 2 || !slices.ContainsFunc(nodes, func(n status.Node) bool { return len(n.Moves)+len(n.AnonymousVolumes)+len(n.MustStop) > 0 }) {
+	if len(nodes) < 2 || !slices.ContainsFunc(nodes, func(n status.Node) bool { return len(n.Moves)+len(n.MustStop) > 0 }) {
 		return nil
 	}
 	for _, node := range nodes {
@@ -171,15 +171,13 @@ func confirmDrain(ctx context.Context, a *cli.App, nodes []string, query url.Val
 		if found = append(found, node); node.Availability == "drained" {
 			node.MustStop = nil
 		}
-		anonymous := withoutReplicas(node.AnonymousVolumes, slices.Concat(node.MustStop, node.LeftBehind))
-		harmed += len(anonymous) + len(node.Moves) + len(node.MustStop) + len(node.LeftBehind) + len(node.Waits)
+		harmed += len(node.Moves) + len(node.MustStop) + len(node.LeftBehind) + len(node.Waits)
 		warn := func(what string, replicas []string) {
 			if len(replicas) > 0 {
 				fmt.Fprintf(a.Stderr, "%s draining %s %s:\n  %s\n", a.Paint.Yellow("warning:"), name, what, strings.Join(replicas, "\n  "))
 			}
 		}
 		warn("moves these volumes, and stops their services briefly", node.Moves)
-		warn("moves the anonymous volumes of these replicas, and stops them briefly", anonymous)
 		warn("stops these replicas, which cannot run on another node, until "+name+" is back in service", withoutReplicas(node.MustStop, node.KeepRunning))
 		warn("leaves these replicas running there until another node can take them", node.KeepRunning)
 		warn("has to wait for jobs, quorum groups or copies", node.Waits)

@@ -41,11 +41,7 @@ func (m *maintenance) evacuate(ctx context.Context, id string, others []status.N
 	if err != nil {
 		return err
 	}
-	anonymous, err := m.awaitAnonymousVolumes(ctx, node)
-	if err != nil {
-		return err
-	}
-	if left = append(left, anonymous...); len(left) > 0 {
+	if len(left) > 0 {
 		err = fmt.Errorf("%s was not removed, because it still has these volumes:%s\n"+
 			"Move or delete them and run the command again, or give them up with `gitswarm node rm --force --yes %[1]s`",
 			node.Hostname, indented(left))
@@ -96,24 +92,6 @@ func (m *maintenance) drain(ctx context.Context, node status.Node) error {
 	}
 	fmt.Fprintln(m.App.Stderr, done.Text)
 	return m.awaitDrained(ctx, node, node.MustStop)
-}
-
-// awaitAnonymousVolumes waits until the anonymous volumes on a drained node have followed their replicas. It
-// returns those that stay, because their replica is stopped or has no other node.
-func (m *maintenance) awaitAnonymousVolumes(ctx context.Context, node status.Node) (left []string, err error) {
-	err = m.Await(ctx, func(ctx context.Context) error {
-		now, err := m.Node(ctx, node.ID)
-		moving := withoutReplicas(now.AnonymousVolumes, slices.Concat(node.MustStop, now.MustStop, now.LeftBehind))
-		if len(moving) > 0 {
-			return fmt.Errorf("%s still has the anonymous volume of %s", node.Hostname, moving[0])
-		}
-		left = nil
-		for _, entry := range now.AnonymousVolumes {
-			left = append(left, entry+" (anonymous volume, which moves only when its replica starts on another node)")
-		}
-		return err
-	})
-	return left, err
 }
 
 // volumesOn returns the volumes whose current data is on a node's disk.

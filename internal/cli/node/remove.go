@@ -122,10 +122,8 @@ func (m *maintenance) confirmRemoval(ctx context.Context, node status.Node, ques
 	}
 	if m.force || isDown(node) {
 		m.warn(fmt.Sprintf("the cluster loses these volumes on %s, which is %s", node.Hostname, node.State), names)
-		m.warn("these replicas lose their anonymous volumes", node.AnonymousVolumes)
 	} else {
 		m.warn("these volumes move off "+node.Hostname, names)
-		m.warn("the anonymous volumes of these replicas move with them", withoutReplicas(node.AnonymousVolumes, node.LeftBehind))
 	}
 	m.warn("these replicas have data that does not move", node.LeftBehind)
 	list, err := m.copiesOn(ctx, node)

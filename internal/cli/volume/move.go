@@ -27,8 +27,8 @@ func moveCommand(a *cli.App) *cobra.Command {
 		Use: "move STACK/VOLUME|STACK/SERVICE.SLOT NODE", Short: "Migrate a volume and its services to another node",
 		Long: "Migrate a volume to another node. gitswarm copies the files while the services that use the volume\n" +
 			"run. It then stops the services, sends what has changed, and starts them on the new node. If that node has\n" +
-			"a standby copy, only the changes are sent. If the services mount other volumes, named or anonymous, they move too.\n\n" +
-			"To move the data of one replica, name the replica, which may have only anonymous volumes. If other replicas use\n" +
+			"a standby copy, only the changes are sent. If the services mount other volumes, they move too.\n\n" +
+			"To move the data of one replica, name the replica. If other replicas use\n" +
 			"the same copy, they stay and keep running. A member of a quorum group stops only while the others are healthy.\n\n" +
 			"The old node retains its copy for one day. `gitswarm volume ls` lists the copy, and\n" +
 			"`gitswarm volume rm STACK/VOLUME --node NODE` deletes it sooner.\n\n" +
@@ -66,9 +66,6 @@ func moveCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			fmt.Fprintln(a.Stderr, done.Text)
-			if source.service != "" {
-				return followReplicaMove(cmd.Context(), a, client, source, timeout)
-			}
 			return followMove(cmd.Context(), a, client, source, timeout)
 		},
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/manager/status"
-	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // moveSource is what `volume move` moves.
@@ -17,8 +16,6 @@ type moveSource struct {
 	volume string
 	node   string // empty if the user has not selected a copy
 	slot   int    // 0 for the whole copy
-
-	service swarm.ServiceID // set for a replica without named volumes; volume is then the replica's name
 }
 
 // findSource resolves the argument of `volume move`: a volume, or else a replica such as shop/db.2.
@@ -48,7 +45,7 @@ func findSource(ctx context.Context, a *cli.App, name, from string) (moveSource,
 			return moveSource{volume: v.ID, node: v.Node}, nil
 		}
 	}
-	return moveSource{volume: name, slot: slot, service: swarm.ServiceID(name[:dot])}, nil
+	return moveSource{}, fmt.Errorf("%s is neither a volume nor a replica that has one; `gitswarm volume ls` lists both", name)
 }
 
 // replicasOf returns the REPLICAS column: the replicas that use a copy, and the slots that will return to it.

@@ -94,9 +94,6 @@ type Volumes interface {
 	// MoveSlot starts moving a volume, or one replica's data if slot is not 0, and returns all volumes that
 	// move together. from may be empty if only one node has the volume.
 	MoveSlot(ctx context.Context, volume swarm.VolumeID, slot int, from, to swarm.NodeID, by string) ([]swarm.VolumeID, error)
-	// MoveReplica starts moving a replica that has only anonymous volumes.
-	MoveReplica(ctx context.Context, replica swarm.Replica, to swarm.NodeID, by string) error
-	StopReplicaMove(ctx context.Context, replica swarm.Replica, by string) error
 	StopMoveFrom(ctx context.Context, volume swarm.VolumeID, node swarm.NodeID, by string) error
 	SyncVolume(ctx context.Context, volume swarm.VolumeID, node swarm.NodeID) (swarm.StandbyCopy, error)
 	FailOverVolume(ctx context.Context, volume swarm.VolumeID, node swarm.NodeID, options control.FailoverOptions, by string) (control.FailoverPlan, error)
@@ -117,9 +114,7 @@ type Nodes interface {
 	MustStop(ctx context.Context, node swarm.NodeID) []string
 	KeepRunning(ctx context.Context, node swarm.NodeID, stops []string) []string
 	LeftBehind(ctx context.Context, node swarm.NodeID, stops []string) []string
-	AnonymousVolumesOn(ctx context.Context, node swarm.NodeID) (all, stuck []string)
 	PlanDrainMoves(ctx context.Context, node swarm.NodeID, avoid []swarm.NodeID, stops []string) (moves, remaining []string)
-	PlanKeptVolumes(ctx context.Context, node swarm.NodeID, stops []string) []string
 	MoveVolumesOff(ctx context.Context, node swarm.NodeID, by string) (lines []string)
 	DrainKeepingVolumes(ctx context.Context, node swarm.NodeID, by string) error
 	CancelDrainMoves(ctx context.Context, node swarm.NodeID, by string) error

@@ -88,12 +88,6 @@ func (Unsupported) AbandonCopies(context.Context, swarm.VolumeID, swarm.SlotSet,
 func (Unsupported) PurgeVolume(context.Context, swarm.VolumeID, swarm.NodeID, string) error {
 	return ErrUnsupported
 }
-func (Unsupported) MoveReplica(context.Context, swarm.Replica, swarm.NodeID, string) error {
-	return ErrUnsupported
-}
-func (Unsupported) StopReplicaMove(context.Context, swarm.Replica, string) error {
-	return ErrUnsupported
-}
 func (Unsupported) MoveSlot(context.Context, swarm.VolumeID, int, swarm.NodeID, swarm.NodeID, string) ([]swarm.VolumeID, error) {
 	return nil, ErrUnsupported
 }
@@ -124,14 +118,8 @@ func (Unsupported) Down(context.Context, control.DownRequest, string) (control.D
 func (Unsupported) MustStop(context.Context, swarm.NodeID) []string              { return nil }
 func (Unsupported) KeepRunning(context.Context, swarm.NodeID, []string) []string { return nil }
 func (Unsupported) LeftBehind(context.Context, swarm.NodeID, []string) []string  { return nil }
-func (Unsupported) AnonymousVolumesOn(context.Context, swarm.NodeID) (all, stuck []string) {
-	return nil, nil
-}
 func (Unsupported) PlanDrainMoves(_ context.Context, _ swarm.NodeID, _ []swarm.NodeID, stops []string) ([]string, []string) {
 	return nil, stops
-}
-func (Unsupported) PlanKeptVolumes(_ context.Context, _ swarm.NodeID, stops []string) []string {
-	return stops
 }
 func (Unsupported) MoveVolumesOff(context.Context, swarm.NodeID, string) []string { return nil }
 func (Unsupported) DrainKeepingVolumes(context.Context, swarm.NodeID, string) error {

@@ -9,7 +9,7 @@ import (
 
 // AffectedData is data that is stored on a node that fails.
 type AffectedData struct {
-	Kind     string       `json:"kind" enum:"volume,anonymous-volume,bind-mount,image"`
+	Kind     string       `json:"kind" enum:"volume,bind-mount,image"`
 	Name     string       `json:"name" doc:"name of the volume or image, or REPLICA:PATH"`
 	Node     string       `json:"node" doc:"hostname of the node"`
 	Recovery Recovery     `json:"recovery" enum:"failover,members,rebuild,per-node,standby,backup,none"`

@@ -16,9 +16,6 @@ func Unrestored(stack swarm.StackName, service swarm.Service) string {
 			places = append(places, "host directory "+dir)
 		}
 	}
-	if mount, found := service.AnonymousData(); found {
-		places = append(places, "anonymous volume at "+mount.Target)
-	}
 	if len(places) == 0 {
 		return ""
 	}

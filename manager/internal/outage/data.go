@@ -67,7 +67,7 @@ func (c *comparison) recordAfter(v swarm.KeptVolume) swarm.KeptVolume {
 func (c *comparison) usersOf(record swarm.StackRecord, id swarm.VolumeID) (users []swarm.Service) {
 	if content, _ := c.before.ContentOf(status.Target(record)); content != nil {
 		for _, service := range content.Services {
-			if slices.Contains(ownership.Mounted(record.Name, service.Task), id) {
+			if service.Task.MountsVolume(record.Name, id) {
 				users = append(users, service)
 			}
 		}
@@ -101,7 +101,7 @@ func (c *comparison) addData(d outageplan.AffectedData, stack swarm.StackName, u
 	c.report.Data = append(c.report.Data, d)
 }
 
-// addLocalData adds the anonymous volumes and writable bind mounts of replicas that last ran on a failed node.
+// addLocalData adds the writable bind mounts of replicas that last ran on a failed node.
 func (c *comparison) addLocalData(replicas []replica) {
 	for _, r := range replicas {
 		var last swarm.Task
@@ -117,9 +117,6 @@ func (c *comparison) addLocalData(replicas []replica) {
 			name := string(r.Service.Stack()) + "/" + swarm.SlotName(r.Service.Name(), r.Slot) + ":" + path
 			d := outageplan.AffectedData{Kind: kind, Name: name, Node: c.before.Hostname(last.Node), Recovery: outageplan.Lost, Summary: summary}
 			c.addData(d, r.Service.Stack(), []swarm.Service{r.service})
-		}
-		if mount, has := r.service.AnonymousData(); has {
-			add("anonymous-volume", mount.Target, "everything; an anonymous volume has no copies")
 		}
 		for _, path := range r.service.WrittenFolders() {
 			add("bind-mount", path, "everything, unless the host directory is a shared mount")

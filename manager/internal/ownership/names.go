@@ -122,3 +122,16 @@ func Mounted(stack swarm.StackName, spec swarm.TaskSpec) (ids []swarm.VolumeID) 
 	}
 	return ids
 }
+
+// MountedByReplicas is Mounted with the implicit volumes of all replicas that a service has when its stack runs.
+func MountedByReplicas(record swarm.StackRecord, service swarm.Service) []swarm.VolumeID {
+	ids := Mounted(record.Name, service.Task)
+	if len(service.Task.ImplicitVolumes()) == 0 {
+		return ids
+	}
+	for slot := 2; slot <= max(service.Replicas, record.Scale[service.Name]); slot++ {
+		replica := service.Replica(slot)
+		ids = append(ids, Mounted(record.Name, swarm.TaskSpec{Mounts: replica.Task.ImplicitVolumes()})...)
+	}
+	return ids
+}

@@ -93,7 +93,7 @@ func (x *References) addStack(record swarm.StackRecord, content func(swarm.Diges
 			continue
 		}
 		if stack, ok := content(r.content); ok && stack != nil {
-			x.addRevision(record.Name, r.kind, stack)
+			x.addRevision(record, r.kind, stack)
 		} else {
 			x.unreadable = append(x.unreadable, record.Name)
 		}
@@ -110,13 +110,14 @@ func (x *References) addStack(record swarm.StackRecord, content func(swarm.Diges
 	}
 }
 
-func (x *References) addRevision(name swarm.StackName, kind Kind, stack *swarm.Stack) {
+func (x *References) addRevision(record swarm.StackRecord, kind Kind, stack *swarm.Stack) {
+	name := record.Name
 	services := make(map[swarm.VolumeID][]string)
 	for _, volume := range stack.Volumes {
 		services[Declared(name, volume)] = nil
 	}
 	for _, service := range stack.Services {
-		ids := Mounted(name, service.Task)
+		ids := MountedByReplicas(record, service)
 		for _, mount := range service.Task.Mounts {
 			if mount.Volume != "" { // a network share or host directory, which an operator may have created
 				ids = append(ids, swarm.NewExternalVolumeID(mount.Volume))

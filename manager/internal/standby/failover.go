@@ -98,7 +98,7 @@ func dataRisks(view *store.View, v swarm.KeptVolume) (risks []string) {
 func (g Group) dataOutside(view *store.View) (swarm.ServiceID, string) {
 	for _, service := range g.Services {
 		data := unprotected.Data(view.Tasks(service.Stack), service.ID(), g.Node)
-		if follows := !data.Layer && !isLost(view, g.Node); data.IsMainData() && !follows { // a node that is up hands over anonymous volumes
+		if data.Path != "" {
 			return service.ID(), data.Path
 		}
 	}

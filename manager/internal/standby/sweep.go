@@ -168,9 +168,6 @@ const (
 
 // fateOf decides about a copy. The wanted argument says whether its volume has a standby policy.
 func fateOf(view *store.View, node swarm.NodeID, found swarm.StandbyInfo, wanted bool) fate {
-	if lineage, anonymous := swarm.LineageOf(found.Volume); anonymous {
-		return fateOfLineage(view, node, lineage, found)
-	}
 	if _, ok := recoverableFrom(view, node, found); ok {
 		return fateRecord
 	}
@@ -251,16 +248,6 @@ func earlierStandby(view *store.View, v swarm.KeptVolume, node swarm.NodeID, onD
 		}
 	}
 	return swarm.StandbyCopy{}
-}
-
-// fateOfLineage decides about a copy of anonymous volumes, which only a move makes.
-func fateOfLineage(view *store.View, node swarm.NodeID, lineage swarm.TaskID, found swarm.StandbyInfo) fate {
-	awaited := slices.ContainsFunc(view.TasksOn(node), func(t swarm.Task) bool { return t.AwaitsLineage() && t.Lineage == lineage })
-	moving := slices.ContainsFunc(view.MovingVolumes(), func(v swarm.KeptVolume) bool { return ownership.NeedsCopyOn(v, node) })
-	if unplaced := found.Final && !found.Promoted && view.Now().Sub(found.Taken) < removeTimeout; awaited || moving || unplaced {
-		return fateUndecided
-	}
-	return fateRemove
 }
 
 // wasRestored reports whether the records come from a backup, and some node has not connected since.

@@ -33,12 +33,19 @@ func (s *Cluster) Content(ctx context.Context, digest swarm.Digest) (*swarm.Stac
 	if err := codec.Decode(data, stack); err != nil {
 		return nil, err
 	}
+	*stack = stack.WithImplicitVolumes()
 	s.contents.Add(digest, stack)
 	return stack, nil
 }
 
-// Put encodes v and stores it as a blob.
+// Put encodes v and stores it as a blob. Stacks and specs are stored without their implicit volumes.
 func (s *Cluster) Put(ctx context.Context, v any) (swarm.Digest, error) {
+	switch value := v.(type) {
+	case *swarm.Stack:
+		v = value.WithoutImplicitVolumes()
+	case swarm.TaskSpec:
+		v = value.WithoutImplicitVolumes()
+	}
 	data, err := codec.Encode(v)
 	if err != nil {
 		return "", err
@@ -75,7 +82,10 @@ func (s *Cluster) ServiceOfTask(view *store.View, task swarm.Task) (swarm.Servic
 			continue
 		}
 		if service, ok := stack.Service(name); ok && service.Spec == spec {
-			return service, true
+			if task.Run != nil { // it starts from the image
+				service.Task = service.Task.WithoutImplicitVolumes()
+			}
+			return service.Replica(task.Slot), true
 		}
 	}
 	return swarm.Service{}, false
@@ -87,7 +97,7 @@ func (s *Cluster) SpecOf(ctx context.Context, task swarm.Task) (spec swarm.TaskS
 	if err == nil {
 		err = codec.Decode(data, &spec)
 	}
-	return spec, err
+	return spec.WithImplicitVolumes(task.Implicit), err
 }
 
 // claimsOf computes the resources and ports that a task reserves from its service's definition.

@@ -9,7 +9,7 @@ import "github.com/gitswarm/gitswarm/swarm"
 func Data(tasks []swarm.Task, service swarm.ServiceID, node swarm.NodeID) (found swarm.StrayData) {
 	for i := range tasks {
 		task := &tasks[i]
-		if task.Status.Stray.Path == "" || task.Service != service || task.Node != node || found.IsMainData() {
+		if !task.Status.Stray.Layer || task.Service != service || task.Node != node || found.Path != "" {
 			continue
 		}
 		if !isReplaced(tasks, task) {

@@ -16,26 +16,10 @@ func (c *Controller) MustStop(ctx context.Context, node swarm.NodeID) []string {
 	return c.state.Placer.MustStop(view, node, c.state.Viewer(ctx, view))
 }
 
-// DrainKeepingVolumes drains a node, and makes the replicas that have data in anonymous volumes wait for it.
+// DrainKeepingVolumes drains a node without moving its volumes, so that their replicas wait for it.
 func (c *Controller) DrainKeepingVolumes(ctx context.Context, node swarm.NodeID, by string) error {
-	drained := swarm.Node{ID: node, Availability: swarm.NodeDrained, KeepsVolumes: c.canKeepVolumes(node)}
+	drained := swarm.Node{ID: node, Availability: swarm.NodeDrained, KeepsVolumes: true}
 	return c.state.Propose(ctx, store.Command{By: cmp.Or(by, "an operator"), PutNode: &drained})
-}
-
-// PlanKeptVolumes adds the replicas that DrainKeepingVolumes would stop to those from MustStop.
-func (c *Controller) PlanKeptVolumes(ctx context.Context, node swarm.NodeID, stops []string) []string {
-	if !c.canKeepVolumes(node) {
-		return stops
-	}
-	view := c.store.View()
-	return placement.WithWaitingReplicas(view, node, stops, c.state.Viewer(ctx, view))
-}
-
-// canKeepVolumes reports whether a replica that waits for a node gets its anonymous volumes back. With an
-// older agent or manager it would not, so it keeps running there: see AnonymousVolumesOn.
-func (c *Controller) canKeepVolumes(id swarm.NodeID) bool {
-	node, _ := c.store.View().Node(id)
-	return node.Description.Level >= swarm.ComposeLevel && c.store.Speaks(swarm.ComposeLevel)
 }
 
 // KeepRunning lists the replicas in stops, from MustStop, that a drain would leave running.

@@ -197,8 +197,7 @@ func (c *Controller) chooseDestination(ctx context.Context, view *store.View, vo
 			}
 		}
 		move.to = node.ID
-		planned := volumes.Move{Node: move.from, Volumes: move.volumes, VolumeMove: swarm.VolumeMove{To: node.ID}}
-		err := cmp.Or(c.checkDestination(ctx, view, tasks, ids, node.ID, true), c.checkAnonymousData(ctx, view, planned))
+		err := c.checkDestination(ctx, view, tasks, ids, node.ID, true)
 		if err == nil {
 			err = accept(move)
 		}

@@ -189,7 +189,7 @@ func (c *Controller) checkMovable(ctx context.Context, view *store.View, move vo
 			return nil, fmt.Errorf("task %s is using the volume, and a move would interrupt it; wait until it finishes", task.ID)
 		}
 	}
-	return users, cmp.Or(c.checkOneMember(ctx, view, users), c.checkAnonymousData(ctx, view, move))
+	return users, c.checkOneMember(ctx, view, users)
 }
 
 // serviceAfterMove returns the definition with which a task starts again. If its own was superseded or
@@ -206,7 +206,7 @@ func (c *Controller) serviceAfterMove(ctx context.Context, view *store.View, tas
 		return service, false
 	}
 	sameImage := spec.Image == service.Task.Image && spec.Manifest == service.Task.Manifest
-	return service, sameImage && slices.Equal(c.state.MountedBy(view, task), ownership.Mounted(record.Name, service.Task))
+	return service, sameImage && slices.Equal(c.state.MountedBy(view, task), ownership.Mounted(record.Name, service.Replica(task.Slot).Task))
 }
 
 // measureTimeout limits how long nodes may take to measure volume sizes.

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/manager/internal/revive"
 	"github.com/gitswarm/gitswarm/manager/internal/state"
@@ -29,10 +30,11 @@ var ErrNoMoves = errors.New("this manager is not configured to copy volumes betw
 
 // RunMoves runs the volume migration controller for one leader term.
 func (c *Controller) RunMoves(ctx context.Context) error {
-	return volumes.New(volumes.Config{
+	mover := volumes.New(volumes.Config{
 		Store: c.store, Agents: c.agents.Volumes, Users: c.state.MountedOn, Log: c.log, Prepare: c.prepareMove, Arriving: c.arriving,
-		Contents: c.state.Content, Lineages: c.agents.Standby, LineagesOf: c.lineagesOf,
-	}).Run(ctx)
+		Contents: c.state.Content,
+	})
+	return controller.Run(ctx, c.log, controller.Wrap("volume-mover", mover.Run), c.lateDrainMoves())
 }
 
 // MoveVolume starts migrating a volume to another node. If a service mounts the volume together
@@ -102,9 +104,6 @@ func (c *Controller) prepareMove(ctx context.Context, move volumes.Move) error {
 	}
 	if slices.ContainsFunc(group, func(id swarm.VolumeID) bool { return !slices.Contains(move.Volumes, id) }) {
 		return errors.New("its services have started to use another volume; start the move again")
-	}
-	if err := c.checkAnonymousData(ctx, view, move); err != nil {
-		return err
 	}
 	users := move.Affected(c.state.MountedOn(view, move.Node, move.Volumes))
 	slices.SortStableFunc(users, func(a, b swarm.Task) int {

@@ -66,7 +66,7 @@ func (c *Controller) mountingServices(ctx context.Context, view *store.View, nod
 				continue
 			}
 			for _, service := range stack.Services {
-				all = append(all, stackService{name, service})
+				all = append(all, stackService{name, service.ReplicaWith(name, id)})
 			}
 		}
 	}

@@ -57,6 +57,12 @@ func Is(volumeDir string) bool {
 	return false
 }
 
+// Unmark makes a volume count as written.
+func Unmark(volumeDir string) {
+	defer lock(volumeDir)()
+	unmark(volumeDir)
+}
+
 // unmark ignores errors, because a mark that survives is compared with the files again.
 func unmark(volumeDir string) {
 	_ = os.Remove(filepath.Join(volumeDir, markFile))

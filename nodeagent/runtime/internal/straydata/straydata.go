@@ -1,10 +1,9 @@
-// Package straydata looks for data that a container has written where no copy of its named volumes includes
+// Package straydata looks for a database that a container has written where no copy of its volumes includes
 // it. It judges by the names of files, reads a bounded number of them, and never opens one.
 package straydata
 
 import (
 	"io/fs"
-	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -21,38 +20,23 @@ var (
 	// databaseDirs are where their images keep them, unless PGDATA is set.
 	databaseDirs = []string{"/var/lib/postgresql", "/var/lib/pgsql", "/var/lib/mysql", "/var/lib/mongodb", "/var/lib/redis", "/bitnami", "/data"}
 
-	// Images such as WordPress unpack their code into a VOLUME, and do so again on any other node.
-	codeDirs       = []string{"/var/www", "/usr/src", "/usr/share"}
-	codeExtensions = []string{".php", ".js", ".py", ".rb", ".jar"}
-	runtimeFiles   = []string{".pid", ".lock", ".log", ".tmp"}
+	runtimeFiles = []string{".pid", ".lock", ".log", ".tmp"}
 )
 
 // Container is a running container.
 type Container struct {
-	Root      fs.FS            // as the container sees it; nil if the node cannot look inside
-	Anonymous map[string]fs.FS // its anonymous volumes that may hold data, by target
-	Named     map[string]fs.FS // its writable named volumes, by target
-	Mounts    []string         // the targets of all mounts
-	PGData    string           // the variable PGDATA
-	Started   time.Time
+	Root    fs.FS            // as the container sees it; nil if the node cannot look inside
+	Named   map[string]fs.FS // its writable named volumes, by target
+	Mounts  []string         // the targets of all mounts
+	PGData  string           // the variable PGDATA
+	Started time.Time
 }
 
-// Find returns the most important stray data of a container, or the zero value.
+// Find returns the database that a container keeps in its writable layer, or the zero value.
 func Find(c Container) (found swarm.StrayData) {
 	onlyData := len(c.Named) > 0
 	for _, volume := range c.Named {
 		onlyData = onlyData && isEmpty(volume)
-	}
-	for _, target := range slices.Sorted(maps.Keys(c.Anonymous)) {
-		// A volume below it shows that the user has chosen which part to keep.
-		chosen := slices.ContainsFunc(slices.Collect(maps.Keys(c.Named)), func(named string) bool { return isBelow(named, target) })
-		switch files := c.examine(c.Anonymous[target], target, time.Time{}); {
-		case files.database:
-			return swarm.StrayData{Path: target, Database: true, Only: onlyData}
-		case !files.data, files.code, isInAny(target, codeDirs), chosen && !onlyData:
-		case found.Path == "":
-			found = swarm.StrayData{Path: target, Only: onlyData}
-		}
 	}
 	if dir := c.databaseInLayer(); dir != "" {
 		return swarm.StrayData{Path: dir, Layer: true, Database: true, Only: onlyData}
@@ -77,7 +61,7 @@ func (c Container) databaseInLayer() string {
 }
 
 // contents records which kinds of file a tree has.
-type contents struct{ data, database, code bool }
+type contents struct{ data, database bool }
 
 // examine reads the tree that a container has at dir, without the mounts in it. Only files that were modified
 // after since count as data.
@@ -100,7 +84,6 @@ func (c Container) examine(tree fs.FS, dir string, since time.Time) (found conte
 		}
 		inPGData := path.IsAbs(c.PGData) && isBelow(at, c.PGData)
 		found.database = found.database || inPGData || slices.Contains(databaseFiles, entry.Name())
-		found.code = found.code || slices.Contains(codeExtensions, path.Ext(name))
 		if info, err := entry.Info(); err == nil && !info.ModTime().Before(since) {
 			found.data = true
 		}
