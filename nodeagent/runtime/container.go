@@ -356,6 +356,9 @@ func (r *Runtime) Start(ctx context.Context, id swarm.TaskID) (pid int, err erro
 		err = r.takeOverAnonymousVolumes(copying, id)
 	}
 	if err == nil {
+		err = r.updateImageFiles(copying, id)
+	}
+	if err == nil {
 		err = r.inheritSynced(copying, l, id)
 	}
 	if err != nil {

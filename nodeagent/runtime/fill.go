@@ -11,6 +11,7 @@ import (
 	cfs "github.com/containerd/continuity/fs"
 	"golang.org/x/sys/unix"
 
+	"github.com/gitswarm/gitswarm/nodeagent/internal/unwritten"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime/placeholders"
 )
 
@@ -100,6 +101,27 @@ func (v *volumeStore) fill(ctx context.Context, im *image, target string, at pla
 	}
 	defer parent.Close()
 
+	return v.withCopyOfImage(ctx, im, target, at.volume+".new", func(fresh string, files unwritten.Manifest) error {
+		used, err := v.hasUsers(ctx, at.volume)
+		if err != nil {
+			return err
+		}
+		return unwritten.Change(filepath.Dir(at.volume), func(mark *unwritten.Manifest) error {
+			for name, version := range files.Files {
+				if mark != nil {
+					mark.Set(filepath.Join(at.sub, name), version)
+				}
+			}
+			if used || at.sub != "" || len(at.folders) > 0 { // a part is mounted before its container is known
+				return at.replace(fresh, true)
+			}
+			return unix.Renameat(unix.AT_FDCWD, fresh, int(parent.Fd()), name) // over an empty directory, which os.Rename refuses
+		})
+	})
+}
+
+// viewImageAt calls view with the directory that an image has at target, if there is one.
+func (v *volumeStore) viewImageAt(ctx context.Context, im *image, target string, view func(dir string) error) error {
 	return v.pulled.viewImage(ctx, im, func(root *os.File) error {
 		source, err := openIn(root, target, unix.O_PATH|unix.O_DIRECTORY)
 		if errors.Is(err, os.ErrNotExist) || errors.Is(err, unix.ENOTDIR) {
@@ -109,22 +131,29 @@ func (v *volumeStore) fill(ctx context.Context, im *image, target string, at pla
 			return err
 		}
 		defer source.Close()
+		dir, err := os.Readlink(fmt.Sprintf("/proc/self/fd/%d", source.Fd()))
+		if err != nil {
+			return err
+		}
+		return view(dir)
+	})
+}
 
-		fresh := at.volume + ".new"
+// withCopyOfImage is like viewImageAt, but calls use with a temporary copy of the directory at fresh.
+func (v *volumeStore) withCopyOfImage(ctx context.Context, im *image, target, fresh string, use func(fresh string, files unwritten.Manifest) error) error {
+	return v.viewImageAt(ctx, im, target, func(dir string) error {
 		if err := os.RemoveAll(fresh); err != nil {
 			return err
 		}
-		if err := cfs.CopyDir(fresh, fmt.Sprintf("/proc/self/fd/%d/.", source.Fd())); err != nil {
-			return errors.Join(err, os.RemoveAll(fresh))
+		defer os.RemoveAll(fresh)
+		if err := cfs.CopyDir(fresh, dir); err != nil {
+			return err
 		}
-		used, err := v.hasUsers(ctx, at.volume)
-		if err != nil || used || at.sub != "" || len(at.folders) > 0 { // a part is mounted before its container is known
-			if err == nil {
-				err = at.replace(fresh, true)
-			}
-			return errors.Join(err, os.RemoveAll(fresh))
+		files, err := unwritten.List(fresh)
+		if err != nil {
+			return err
 		}
-		return unix.Renameat(unix.AT_FDCWD, fresh, int(parent.Fd()), name) // over an empty directory, which os.Rename refuses
+		return use(fresh, files)
 	})
 }
 

@@ -209,18 +209,54 @@ func (v *volumeStore) volumeFor(ctx context.Context, b *blueprint, im *image, m 
 		return path, v.createAnonymousVolume(ctx, im, m, path)
 	}
 	path, err := v.CreateVolume(swarm.NewVolumeID(b.ID.VolumeStack(b.Service), m.Source))
-	if err != nil || m.NoCopy {
-		return path, err
+	if err != nil {
+		return "", err
 	}
-
 	defer v.lockVolume(path)()
+	_, err = unwritten.MarkIfLike(filepath.Dir(path), unwritten.Manifest{})
+	if err != nil { // as on a full disk; the volume then counts as written
+		v.log.Warn("failed to mark an empty volume as unwritten", "volume", m.Source, "err", err)
+	}
+	if !m.NoCopy {
+		if err := v.initialize(ctx, b, im, m, path); err != nil {
+			return "", err
+		}
+	}
+	if err := unwritten.AllowMountPoints(filepath.Dir(path), b.filesBelow(m)); err != nil {
+		v.log.Warn("failed to record the mount points in a volume", "volume", m.Source, "err", err)
+	}
+	return path, nil
+}
+
+// filesBelow returns the paths in a mount's volume on which the container may mount single files.
+func (b *blueprint) filesBelow(volume swarm.Mount) (names []string) {
+	targets := []string{"/etc/hostname", "/etc/hosts", "/etc/resolv.conf", initPath}
+	for _, file := range b.Spec.Files {
+		targets = append(targets, file.Target)
+	}
+	for _, m := range b.Spec.Mounts {
+		if m.Kind == swarm.MountBind || m.Subpath != "" {
+			targets = append(targets, m.Target)
+		}
+	}
+	for _, target := range targets {
+		if target != "" && within(target, filepath.Clean(volume.Target)) {
+			names = append(names, filepath.Join(volume.Subpath, relativeTo(volume.Target, target)))
+		}
+	}
+	return names
+}
+
+// initialize gives an empty volume or subpath its first files, or plans their copy. The caller must hold the
+// volume's lock.
+func (v *volumeStore) initialize(ctx context.Context, b *blueprint, im *image, m swarm.Mount, path string) (err error) {
 	at := place{volume: path, folders: m.Folders}
 	switch {
 	case m.MakeSubpath:
 		at.sub = filepath.Clean(m.Subpath)
 	case m.Subpath != "":
 		if at.sub, err = partOf(path, m.Subpath); err != nil || at.sub == "" {
-			return path, err // whoever mounts it says what is missing
+			return err // whoever mounts it says what is missing
 		}
 	}
 	fromHost := false
@@ -229,21 +265,21 @@ func (v *volumeStore) volumeFor(ctx context.Context, b *blueprint, im *image, m 
 			err = v.planInherit(ctx, b, m.Target, at)
 		}
 		if err != nil {
-			return "", environmentError("find existing data of %s at %s: %w", b.Service, m.Target, err)
+			return environmentError("find existing data of %s at %s: %w", b.Service, m.Target, err)
 		}
 	}
 	if fromHost {
 		_, err = at.isEmpty() // creates the subpath
 	} else {
-		err = v.fill(ctx, im, m.Target, at)
+		err = v.provideImageFiles(ctx, b, im, m.Target, at)
 	}
 	if err != nil {
-		return "", environmentError("copy the image's %s into its volume: %w", m.Target, err)
+		return environmentError("copy the image's %s into its volume: %w", m.Target, err)
 	}
 	if err := at.makeFolders(); err != nil {
-		return "", environmentError("create directories in the volume for %s: %w", m.Target, err)
+		return environmentError("create directories in the volume for %s: %w", m.Target, err)
 	}
-	return path, nil
+	return nil
 }
 
 // partOf returns where a folder of a volume is, without links on the way, or "" if there

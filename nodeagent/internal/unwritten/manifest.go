@@ -11,57 +11,106 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// manifest maps the paths of a directory's files and symbolic links to their versions.
-type manifest map[string]version
-
-// version differs whenever a file's content or a link's target does.
-type version string
-
-// endOfManifest is the last line of a stored manifest. One that a power cut has truncated lacks it.
-const endOfManifest = "end\n"
-
-func isPIDFile(name string) bool { return filepath.Ext(name) == ".pid" }
-
-// walk calls visit with each file and link below dir, until it returns an error.
-func walk(dir string, visit func(name string, v version) error) error {
-	return filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
-		var v version
-		if err == nil {
-			v, err = versionOf(path, entry)
-		}
-		if removed := errors.Is(err, fs.ErrNotExist) && path != dir; removed {
-			return nil
-		}
-		if err != nil || v == "" {
-			return err
-		}
-		return visit(path[len(dir)+1:], v)
-	})
+// A Manifest describes the files and symbolic links of a directory.
+type Manifest struct {
+	Files   map[string]Version // by relative path
+	Sources bool               // it leaves out build output
 }
 
-// versionOf returns "" for an entry that does not count.
-func versionOf(path string, entry fs.DirEntry) (version, error) {
-	switch {
-	case isPIDFile(path):
-	case entry.Type() == fs.ModeSymlink:
+// A Version differs whenever a file's content or a link's target does.
+type Version string
+
+// mountPoint is the Version of a file that is empty or missing.
+const mountPoint Version = "mount point"
+
+// The optional first line and the last line of a stored manifest. One that a power cut has truncated lacks the last.
+const (
+	sourcesLine = "sources\n"
+	endLine     = "end\n"
+)
+
+// VersionOf returns the version of a file or a link, or "" if there is neither.
+func VersionOf(path string) Version {
+	v, _ := versionOf(path)
+	return v
+}
+
+func versionOf(path string) (Version, error) {
+	switch info, err := os.Lstat(path); {
+	case err != nil:
+		return "", err
+	case info.Mode().Type() == fs.ModeSymlink:
 		target, err := os.Readlink(path)
-		return version(strconv.Quote(target)), err
-	case entry.Type().IsRegular():
-		info, err := entry.Info()
-		if err != nil {
-			return "", err
-		}
-		return version(fmt.Sprintf("%d %d", info.Size(), info.ModTime().UnixNano())), nil
+		return Version(strconv.Quote(target)), err
+	case info.Mode().IsRegular():
+		return Version(fmt.Sprintf("%d %d", info.Size(), info.ModTime().UnixNano())), nil
 	}
 	return "", nil
 }
 
-func list(dir string) (manifest, error) {
-	files := manifest{}
-	return files, walk(dir, func(name string, v version) error {
-		files[name] = v
+// IsEmptyFile reports whether the version is that of a file without content.
+func (v Version) IsEmptyFile() bool { return strings.HasPrefix(string(v), "0 ") || v == mountPoint }
+
+func isPIDFile(name string) bool { return filepath.Ext(name) == ".pid" }
+
+// Counts reports whether the manifest covers a file.
+func (m Manifest) Counts(name string) bool {
+	isOutput := filepath.Ext(name) == ".pyc" || slices.ContainsFunc(strings.Split(filepath.Dir(name), "/"), swarm.IsBuildOutput)
+	return !isPIDFile(name) && (!m.Sources || !isOutput)
+}
+
+// Set enters the version of a file. The empty version removes the file.
+func (m Manifest) Set(name string, v Version) {
+	if v == "" {
+		delete(m.Files, name)
+	} else if m.Counts(name) {
+		m.Files[name] = v
+	}
+}
+
+// walk calls visit with each file and link below dir that counts, until it returns an error.
+func (m Manifest) walk(dir string, visit func(name string, v Version) error) error {
+	return filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+		if path == dir {
+			return err
+		}
+		var v Version
+		name := path[len(dir)+1:]
+		switch {
+		case err != nil:
+		case entry.IsDir() && m.Sources && swarm.IsBuildOutput(name):
+			return fs.SkipDir
+		case !entry.IsDir() && m.Counts(name):
+			v, err = versionOf(path)
+		}
+		if v == "" || err != nil {
+			return ignoreRemoved(err)
+		}
+		return visit(name, v)
+	})
+}
+
+func ignoreRemoved(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+// List returns the manifest of a directory, whose path must be clean.
+func List(dir string) (m Manifest, err error) {
+	err = m.list(dir)
+	return m, err
+}
+
+func (m *Manifest) list(dir string) error {
+	m.Files = map[string]Version{}
+	return m.walk(dir, func(name string, v Version) error {
+		m.Files[name] = v
 		return nil
 	})
 }
@@ -69,48 +118,64 @@ func list(dir string) (manifest, error) {
 var errDiffers = errors.New("file differs from the manifest")
 
 // describes stops at the first difference, so its cost does not grow with what was written.
-func (m manifest) describes(dir string) bool {
-	found := 0
-	err := walk(dir, func(name string, v version) error {
-		if m[name] != v {
+func (m Manifest) describes(dir string) bool {
+	missing := 0
+	for _, v := range m.Files {
+		if v != mountPoint {
+			missing++
+		}
+	}
+	err := m.walk(dir, func(name string, v Version) error {
+		switch want := m.Files[name]; {
+		case want == v:
+			missing--
+		case want != mountPoint || !v.IsEmptyFile():
 			return errDiffers
 		}
-		found++
 		return nil
 	})
-	return err == nil && found == len(m)
+	return err == nil && missing == 0
 }
 
-// save writes lines with a quoted path and a version. JSON would alter names that are not UTF-8.
-func (m manifest) save(file string) error {
+// Save replaces a file with the manifest, without syncing it. Each line has a quoted path and a version, because
+// JSON would alter names that are not UTF-8.
+func (m Manifest) Save(file string) error {
 	var text bytes.Buffer
-	for _, name := range slices.Sorted(maps.Keys(m)) {
-		fmt.Fprintf(&text, "%q\t%s\n", name, m[name])
+	if m.Sources {
+		text.WriteString(sourcesLine)
 	}
-	text.WriteString(endOfManifest)
+	for _, name := range slices.Sorted(maps.Keys(m.Files)) {
+		fmt.Fprintf(&text, "%q\t%s\n", name, m.Files[name])
+	}
+	text.WriteString(endLine)
+	if old, err := os.ReadFile(file); err == nil && bytes.Equal(old, text.Bytes()) {
+		return nil // this also works on a full disk
+	}
 	if err := os.WriteFile(file+".new", text.Bytes(), 0o600); err != nil {
 		return err
 	}
 	return os.Rename(file+".new", file)
 }
 
-func load(file string) (manifest, error) {
+// Load reads what Save has written.
+func Load(file string) (Manifest, error) {
 	data, err := os.ReadFile(file)
 	if err != nil {
-		return nil, err
+		return Manifest{}, err
 	}
-	text, complete := strings.CutSuffix(string(data), endOfManifest)
+	text, complete := strings.CutSuffix(string(data), endLine)
 	if !complete {
-		return nil, fmt.Errorf("read %s: truncated", file)
+		return Manifest{}, fmt.Errorf("read %s: truncated", file)
 	}
-	files := manifest{}
+	m := Manifest{Files: map[string]Version{}}
+	text, m.Sources = strings.CutPrefix(text, sourcesLine)
 	for line := range strings.Lines(text) {
 		quoted, v, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "\t")
 		name, err := strconv.Unquote(quoted)
 		if err != nil {
-			return nil, fmt.Errorf("read %s: %w", file, err)
+			return Manifest{}, fmt.Errorf("read %s: %w", file, err)
 		}
-		files[name] = version(v)
+		m.Files[name] = Version(v)
 	}
-	return files, nil
+	return m, nil
 }

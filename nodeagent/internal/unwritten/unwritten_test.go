@@ -111,3 +111,45 @@ func TestALargeTreeTakesFewWatchesAndIsPolled(t *testing.T) {
 		t.Errorf("reported %s, want %s", got, volume)
 	}
 }
+
+func TestAMountPointIsNoWriteUntilItHasContent(t *testing.T) {
+	volume, data := filled(t)
+	if err := AllowMountPoints(volume, []string{"a/config", "unused"}); err != nil {
+		t.Fatal(err)
+	}
+	if shell(t, data, "touch a/config"); !Is(volume) {
+		t.Error("the mount point counts as a write")
+	}
+	if shell(t, data, "echo row >a/config"); Is(volume) {
+		t.Error("its content does not count")
+	}
+}
+
+func TestBuildOutputIsAWriteExceptAmongSources(t *testing.T) {
+	const build = "mkdir -p a/__pycache__ node_modules/x; touch a/__pycache__/m.pyc node_modules/x/index.js"
+	volume, data := filled(t)
+	if shell(t, data, build); Is(volume) {
+		t.Error("build output does not count in a volume")
+	}
+	volume, data = filled(t)
+	if err := MarkSources(volume); err != nil {
+		t.Fatal(err)
+	}
+	if shell(t, data, build); !Is(volume) {
+		t.Error("build output counts among sources")
+	}
+}
+
+func TestAChangeDoesNotCoverWhatAContainerWritesMeanwhile(t *testing.T) {
+	for script, want := range map[string]bool{"touch ours": true, "touch ours theirs": false} {
+		volume, data := filled(t)
+		err := Change(volume, func(mark *Manifest) error {
+			shell(t, data, script)
+			mark.Set("ours", VersionOf(filepath.Join(data, "ours")))
+			return nil
+		})
+		if got := Is(volume); err != nil || got != want {
+			t.Errorf("after %q, Is = %v (%v), want %v", script, got, err, want)
+		}
+	}
+}

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/fsnotify/fsnotify"
+
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 const (
@@ -169,7 +171,8 @@ func (w *Watcher) next() (volumeDir string, due time.Time) {
 // check adds the watches before it compares, so that no write falls between the two.
 func (w *Watcher) check(volumeDir string) {
 	began := time.Now()
-	covered := w.addWatches(volumeDir)
+	mark, _ := Load(filepath.Join(volumeDir, markFile)) // Is handles an error
+	covered := w.addWatches(volumeDir, mark.Sources)
 	unwritten := Is(volumeDir)
 	took := time.Since(began)
 
@@ -190,7 +193,7 @@ func (w *Watcher) check(volumeDir string) {
 
 // addWatches watches a volume's directories, the shallowest first, and reports whether it covered them all.
 // The volume's own directory shows when the mark or _data is replaced.
-func (w *Watcher) addWatches(volumeDir string) (covered bool) {
+func (w *Watcher) addWatches(volumeDir string, sources bool) (covered bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	v := w.volumes[volumeDir]
@@ -209,7 +212,10 @@ func (w *Watcher) addWatches(volumeDir string) (covered bool) {
 			covered = false
 		}
 		for _, entry := range entries {
-			if covered = covered && (!entry.IsDir() || len(dirs) < maxWatches); covered && entry.IsDir() {
+			if !entry.IsDir() || sources && swarm.IsBuildOutput(entry.Name()) {
+				continue
+			}
+			if covered = covered && len(dirs) < maxWatches; covered {
 				dirs = append(dirs, filepath.Join(dirs[i], entry.Name()))
 			}
 		}
