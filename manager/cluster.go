@@ -78,7 +78,10 @@ func operator(by string) string { return cmp.Or(by, "an operator") }
 // Backup writes the cluster, encrypted with a key, to to, and returns how many blobs are
 // missing in it.
 func (m *Manager) Backup(ctx context.Context, to io.Writer, key string) (missing int, err error) {
-	return m.writeBackup(ctx, to, key, m.now(), m.images)
+	if missing, err = m.writeBackup(ctx, to, key, m.now(), m.images); err == nil {
+		m.site.RecordExport(ctx)
+	}
+	return missing, err
 }
 
 func (m *Manager) writeBackup(ctx context.Context, to io.Writer, key string, now time.Time, images backup.Images) (missing int, err error) {

@@ -30,7 +30,7 @@ func (m *Manager) newSiteControl() siteControl {
 		Export: func(ctx context.Context, to io.Writer, key string, now time.Time) (int, error) {
 			return m.writeBackup(ctx, to, key, now, nil)
 		},
-		Images: m.images, Image: m.recoveryImage, Content: m.content, Restore: m.restoreLostVolume,
+		KeepBackup: m.keepBackup, Images: m.images, Image: m.recoveryImage, Content: m.content, Restore: m.restoreLostVolume,
 		Import: func(ctx context.Context, target string) (warning string, err error) {
 			_ = fence.Check(ctx) // after the claim, the old site adds no backups
 			if _, err = targets.Import(ctx, target); errors.Is(err, backuptarget.ErrUnreadable) {
@@ -44,6 +44,15 @@ func (m *Manager) newSiteControl() siteControl {
 // CheckCurrent returns an error if the cluster is a rehearsal, or has been restored elsewhere. It
 // must then change nothing in its repositories and on their forges.
 func (c siteControl) CheckCurrent(ctx context.Context) error { return c.fence.Check(ctx) }
+
+// keepBackup stores a file on a node.
+func (m *Manager) keepBackup(ctx context.Context, file swarm.Backup, content io.ReadCloser) (int64, swarm.Digest, error) {
+	backups, ok := m.config.Backups.(*volumebackup.Controller)
+	if !ok {
+		return 0, "", errors.New("this manager does not store backups on nodes")
+	}
+	return backups.Nodes.KeepBackup(ctx, file, content)
+}
 
 // restoreLostVolume starts a restore for a site recovery. The service is not started on a file
 // backup for verification: there is no data to protect, the files are checked against their digest,

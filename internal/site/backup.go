@@ -28,15 +28,12 @@ const (
 // startDueBackups starts a backup to each writable target that needs one.
 func (t *term) startDueBackups(ctx context.Context) {
 	view, now := t.Store.View(), t.Store.Now()
-	if now.Sub(t.digested) >= digestInterval {
-		t.digest, t.digested = digestOf(view), now
-	}
 	for _, target := range view.BackupTargets() {
-		if target.ReadOnly || !due(target, recordOf(view, target.Name), t.digest, now) {
+		if target.ReadOnly || !due(target, view.StateBackup(target.Name), t.currentDigest(view, now), now) {
 			continue
 		}
 		t.jobs.Start(ctx, target.Name, func(ctx context.Context) error {
-			if !due(target, recordOf(t.Store.View(), target.Name), digestOf(t.Store.View()), t.Store.Now()) {
+			if !due(target, t.Store.View().StateBackup(target.Name), digestOf(t.Store.View()), t.Store.Now()) {
 				return nil // a backup ended after the view was taken, or the digest was outdated
 			}
 			return t.backUp(ctx, target.Name)
@@ -61,6 +58,14 @@ func due(target swarm.BackupTarget, last swarm.StateBackup, digest swarm.Digest,
 
 // digestInterval limits the cost of digestOf, which grows with the number of stacks.
 const digestInterval = 5 * time.Second
+
+// currentDigest returns a recent result of digestOf.
+func (t *term) currentDigest(view *store.View, now time.Time) swarm.Digest {
+	if view.Index() != t.digestedIndex && now.Sub(t.digested) >= digestInterval {
+		t.digest, t.digested, t.digestedIndex = digestOf(view), now, view.Index()
+	}
+	return t.digest
+}
 
 // digestOf summarizes what a restore could not get back from anywhere else, or needs in order to
 // run without the git server. Tasks, previews and volume backups are left out: they change all the
@@ -123,7 +128,7 @@ func (c *Controller) BackUp(ctx context.Context, target string) (swarm.StateBack
 	if err := t.backUp(ctx, target); err != nil {
 		return swarm.StateBackup{}, fmt.Errorf("back up the cluster's state to %s: %w", target, err)
 	}
-	return recordOf(c.Store.View(), target), nil
+	return c.Store.View().StateBackup(target), nil
 }
 
 // awaitTerm returns the current term. It waits for a new leader to call Lead.
@@ -186,13 +191,17 @@ func (t *term) upload(ctx context.Context, target *offsite.Target, previous time
 	now := t.Store.Now()
 	state = State{Taken: now.Truncate(time.Second), Cluster: t.Store.View().ClusterID()}
 	state.Size, err = target.Put(ctx, state.key(), offsite.PutOptions{Raw: true}, func(to io.Writer) error {
-		missing, err := t.Export(ctx, to, target.Identity(), now)
-		if missing > 0 {
-			t.Log.Warn("the backup of the cluster's state lacks blobs that no reachable manager has", "blobs", missing)
-		}
-		return err
+		return t.export(ctx, to, target.Identity(), now)
 	})
 	return state, err
+}
+
+func (t *term) export(ctx context.Context, to io.Writer, key string, now time.Time) error {
+	missing, err := t.Export(ctx, to, key, now)
+	if missing > 0 {
+		t.Log.Warn("the backup of the cluster's state lacks blobs that no reachable manager has", "blobs", missing)
+	}
+	return err
 }
 
 // prune deletes expired backups, except those under an object lock.

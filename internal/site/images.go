@@ -40,7 +40,7 @@ func (s State) imageListKey() string {
 // uploadWithImages stores the images and then the state, so that the newest state is restorable at
 // any time. The state is stored even if the images fail.
 func (t *term) uploadWithImages(ctx context.Context, name string, target *offsite.Target) (state State, imagesErr, err error) {
-	previous, digest := recordOf(t.Store.View(), name).Taken, digestOf(t.Store.View())
+	previous, digest := t.Store.View().StateBackup(name).Taken, digestOf(t.Store.View())
 	headStart, cancel := context.WithTimeout(ctx, imageHeadStart)
 	defer cancel()
 	blobs, imagesErr := t.Images.Upload(headStart, name, target)

@@ -50,7 +50,7 @@ func testImageLists(t *testing.T, server *seaweed.Server) {
 		t.Error("the state was stored before its images")
 	}
 	m.images.blobs, m.images.err = []swarm.Digest{"base", "v2"}, errors.New("lost")
-	if err := m.backUp(t.Context(), "s3"); err == nil || recordOf(m.Store.View(), "s3").Object == first {
+	if err := m.backUp(t.Context(), "s3"); err == nil || m.Store.View().StateBackup("s3").Object == first {
 		t.Errorf("a lost image must be reported, and must not prevent the state: %v", err)
 	}
 	keeps("base", "v1", "v2")

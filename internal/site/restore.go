@@ -162,7 +162,7 @@ func (r Request) plan(ctx context.Context, header backup.Header, view *store.Vie
 	site.After = max(original.Epoch, marker.Epoch)
 	lost := lostVolumes(view)
 	for _, target := range view.BackupTargets() {
-		record := recordOf(view, target.Name)
+		record := view.StateBackup(target.Name)
 		record.Attempted, record.Problem, record.Recovering, record.Recovery = r.Place.Now, "", nil, swarm.SiteRecovery{}
 		if target.Name == source.Name {
 			state := State{Taken: header.Taken.Truncate(time.Second), Cluster: header.Cluster}

@@ -92,7 +92,7 @@ func newManager(t *testing.T, access swarm.BucketAccess) *manager {
 // save backs up the state and returns the key of the object.
 func (m *manager) save(t *testing.T) string {
 	must(t, m.backUp(t.Context(), "s3"))
-	return recordOf(m.Store.View(), "s3").Object
+	return m.Store.View().StateBackup("s3").Object
 }
 
 // restoreFrom restores into a new directory and opens the result.
@@ -225,7 +225,7 @@ func testLockAndOutage(t *testing.T, server *seaweed.Server) {
 	server.Stop()
 	m.config.Timeout = time.Second
 	err := m.backUp(t.Context(), "s3")
-	if record := recordOf(m.Store.View(), "s3"); err == nil || record.Problem == "" || record.Object != before {
+	if record := m.Store.View().StateBackup("s3"); err == nil || record.Problem == "" || record.Object != before {
 		t.Errorf("during an outage, the result is %v and the record %+v", err, record)
 	}
 }

@@ -1,4 +1,4 @@
-// Package site backs up a cluster's own state to its backup targets, and brings the cluster back
+// Package site backs up a cluster's own state to its backup targets or workers, and brings the cluster back
 // from a target after all of its nodes are lost. It neither makes nor loads volume backups: it asks
 // package volumebackup for the restores.
 //
@@ -49,6 +49,8 @@ type Config struct {
 	// Export writes the cluster's state in the format of package backup, and returns the number of
 	// blobs that no manager has.
 	Export func(ctx context.Context, to io.Writer, key string, now time.Time) (missing int, err error)
+	// KeepBackup atomically stores a file on a node, and closes the reader.
+	KeepBackup func(context.Context, swarm.Backup, io.ReadCloser) (int64, swarm.Digest, error)
 	// Image returns the state of the image of one of a stack's services.
 	Image func(*store.View, *swarm.Stack, swarm.Service) recovery.Image
 	// Content loads a revision.
@@ -74,8 +76,12 @@ type term struct {
 	*Controller
 	jobs controller.Jobs // uploads and imports, by target, so that a target that hangs delays no other
 
-	digest   swarm.Digest // of the state; see digestOf
-	digested time.Time
+	began        time.Time
+	checkedNodes time.Time // when startNodeBackup last looked
+
+	digest        swarm.Digest // of the state; see digestOf
+	digested      time.Time
+	digestedIndex uint64
 
 	imagesPruned sync.Map // target → time.Time
 
@@ -114,7 +120,7 @@ func note[K comparable](failures map[K]failure, key K, err error, now time.Time)
 
 // Lead runs until ctx is done. The next leader continues from the records in the store.
 func (c *Controller) Lead(ctx context.Context) error {
-	t := &term{Controller: c, refusals: map[part]failure{}, imports: map[string]failure{}}
+	t := &term{Controller: c, began: c.Store.Now(), refusals: map[part]failure{}, imports: map[string]failure{}}
 	c.term.Store(t)
 	defer c.term.Store(nil)
 	defer t.jobs.Wait()
@@ -123,25 +129,16 @@ func (c *Controller) Lead(ctx context.Context) error {
 			err = t.advanceRecovery(ctx)
 			t.startDueBackups(ctx)
 		}
+		t.startNodeBackup(ctx)
 		return err
 	}))
-}
-
-// recordOf returns the record of a target, which is empty before the first backup.
-func recordOf(view *store.View, target string) swarm.StateBackup {
-	for _, record := range view.StateBackups() {
-		if record.Target == target {
-			return record
-		}
-	}
-	return swarm.StateBackup{Target: target}
 }
 
 // update changes the record of a target. The change must not modify the record's slices in place.
 func (c *Controller) update(ctx context.Context, target string, change func(*swarm.StateBackup)) error {
 	c.recordMu.Lock()
 	defer c.recordMu.Unlock()
-	old := recordOf(c.Store.View(), target)
+	old := c.Store.View().StateBackup(target)
 	next := old
 	if change(&next); reflect.DeepEqual(old, next) {
 		return nil

@@ -40,7 +40,7 @@ func commandsByOperation() map[string][]string {
 		"list-volume-backups": {"backup ls"}, "back-up-volume": {"volume backup"}, "remove-volume-backup": {"backup rm"}, "list-volume-restores": nil, "restore-volume": {"volume restore"},
 		"plan-volume-restore": {"volume restore"}, "restore-volume-file": {"volume restore"}, "cancel-volume-restore": {"volume restore"}, "download-volume-backup": {"backup download"},
 		"list-backup-targets": {"backup target ls"}, "set-backup-target": {"backup target add", "backup target set"},
-		"remove-backup-target": {"backup target rm"}, "get-backup-key": {"backup target key"}, "open-volume-copy": {"volume open"},
+		"remove-backup-target": {"backup target rm"}, "get-backup-key": {"backup key", "backup target key"}, "open-volume-copy": {"volume open"},
 		"back-up-stack": {"volume backup"}, "restore-stack": {"volume restore"},
 		"sync-volume": {"volume sync"}, "fail-over-volume": {"volume failover"},
 		"list-aside": {"volume ls"}, "list-volume-copies": {"volume inspect"}, "undo-volume": {"volume undo"}, "purge-aside": {"volume prune"},

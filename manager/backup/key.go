@@ -10,6 +10,7 @@ import (
 	"io"
 	"strings"
 
+	"filippo.io/age"
 	"golang.org/x/crypto/argon2"
 
 	"github.com/gitswarm/gitswarm/internal/security/seal"
@@ -132,6 +133,9 @@ func newSealedWriter(to io.Writer, key Key) (*seal.Writer, error) {
 	case kindKey:
 	case kindPassphrase:
 		h.time, h.memory = argonTime, argonMemory
+		if _, err := age.ParseX25519Identity(string(key.secret)); err == nil { // 256 random bits need no stretching
+			h.time, h.memory = 1, 8*argonLanes
+		}
 	default:
 		return nil, errors.New("a key is required")
 	}

@@ -27,7 +27,7 @@ func (e lossError) Unwrap() error { return e.error }
 // readFile writes the contents of a backup's file on its node.
 func (m *Controller) readFile(ctx context.Context, backup swarm.Backup, to io.Writer) error {
 	read := &countingWriter{to: to}
-	err := m.Nodes.ReadBackup(ctx, backup, read)
+	err := m.fetchFile(ctx, backup, read)
 	switch {
 	case err == nil:
 		return m.markIntact(ctx, backup, nil)

@@ -119,7 +119,7 @@ func (m *Controller) importFrom(ctx context.Context, node swarm.NodeID) error {
 			unknown = append(unknown, backup)
 		case leaving(view, node): // its file is about to be deleted
 		case record.Digest == backup.Digest && record.Node != node && (!nodeReady(view, record.Node) || besideVolume(view, record)):
-			moved := store.AmendBackup{Volume: backup.Volume, ID: backup.ID, Node: &node}
+			moved := store.AmendBackup{Volume: backup.Volume, ID: backup.ID, Node: &node, Encrypted: backup.Encrypted}
 			if _, err := m.propose(ctx, store.Command{AmendBackup: &moved}); err != nil && !errors.Is(err, store.ErrNotFound) {
 				return err
 			}

@@ -17,6 +17,7 @@ type offsiteState struct {
 	jobs         map[string]offsiteJob
 	repositories map[repositoryID]*repositoryState
 	continuous   atomic.Pointer[windowPolicies]
+	spareKeys    sync.Mutex // held while one is stored, because a node cannot write one file twice at once
 }
 
 // offsiteJob is the schedule of one recurring piece of upkeep.

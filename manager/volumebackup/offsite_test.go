@@ -26,6 +26,11 @@ import (
 // uploader stands in for the agents. Every backup contains its own ID.
 type uploader struct{ Nodes }
 
+func (uploader) ReadBackup(_ context.Context, b swarm.Backup, to io.Writer) error {
+	_, err := io.WriteString(to, b.ID)
+	return err
+}
+
 func (uploader) Offsite(ctx context.Context, _ swarm.NodeID, r swarm.OffsiteRequest, _ io.Writer) (swarm.OffsiteResponse, error) {
 	client, err := offsite.Open(offsite.Config{Access: r.Access, Recipient: r.Recipient})
 	if err != nil || r.Task == swarm.CheckTarget {
@@ -152,6 +157,7 @@ func TestBackupTargets(t *testing.T) {
 		{"a locked backup stays restorable", "s3://locked", testObjectLock},
 		{"backups from an outage are uploaded", "s3://backups/outage", testLateUpload},
 		{"an upload follows a backup that moves", "s3://backups/moved", testUploadFollowsMove},
+		{"an encrypted file is uploaded as its contents", "s3://backups/encrypted", testUploadOfEncryptedFile},
 		{"a new target gets the newest backup of each volume", "s3://backups/first", testFirstUpload},
 		{"a new default target gets the newest backup from the old one", "s3://backups/provider", testNewDefaultTarget},
 		{"so it does of a volume without a policy", "s3://backups/once", testVolumeWithoutPolicy},

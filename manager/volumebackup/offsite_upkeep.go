@@ -20,8 +20,9 @@ const (
 	pruneInterval   = 24 * time.Hour // minimum time between prunes of a restic repository
 )
 
-// reconcileOffsite starts the upkeep of backup targets that is due. It does not block.
+// reconcileOffsite starts the upkeep of backup targets and stored files that is due. It does not block.
 func (t *term) reconcileOffsite(ctx context.Context) {
+	t.startEncryption(ctx)
 	t.reconcileWindows(ctx)
 	for _, target := range t.Store.View().BackupTargets() {
 		name := target.Name
@@ -84,15 +85,15 @@ func (t *term) uploadPending(ctx context.Context, target string) error {
 	defer client.Close()
 	var errs []error
 	for _, backup := range pending {
-		if err := t.uploadStored(ctx, client, target, backup); err != nil { // another node may still reach the target
+		if err := t.uploadStored(ctx, client, target, backup); err != nil { // another node may still be readable
 			errs = append(errs, fmt.Errorf("upload backup %s of volume %s: %w", backup.ID, backup.Volume.Shown(), err))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// uploadStored has a node upload a backup that it stores, and records the outcome. The node keeps
-// its copy until the backup expires.
+// uploadStored uploads a backup that a node stores, and records the outcome. It passes through the leader,
+// because the node cannot decrypt it. The node keeps its copy until the backup expires.
 func (t *term) uploadStored(ctx context.Context, client *offsite.Target, target string, backup swarm.Backup) error {
 	recorded := backup.Offsite.Target
 	backup.Offsite.Target = target
@@ -105,19 +106,13 @@ func (t *term) uploadStored(ctx context.Context, client *offsite.Target, target 
 		return nil
 	}
 	next := withObject(backup, false)
-	request := swarm.OffsiteRequest{Task: swarm.UploadStored, Backup: next, SizeHint: backup.Size}
-	response, err := t.callOffsite(ctx, client, backup.Node, request, nil)
-	for err != nil && t.followMove(&backup) {
-		response, err = t.callOffsite(ctx, client, backup.Node, request, nil)
-	}
+	options := offsite.PutOptions{Compress: !backup.Files, SizeHint: backup.Size}
+	stored, err := client.Put(ctx, next.Offsite.Object, options, func(to io.Writer) error { return t.readFile(ctx, backup, to) })
 	if err == nil {
-		next.Offsite.Size, next.Offsite.Uploaded = response.Stored, t.Store.Now()
+		next.Offsite.Size, next.Offsite.Uploaded = stored, t.Store.Now()
 		err = client.PutManifest(ctx, next)
 	}
 	if err != nil {
-		if !errors.Is(err, errTargetUnavailable) && !offsite.IsStorageError(err) {
-			_ = t.readFile(ctx, backup, io.Discard) // records a missing or corrupt file
-		}
 		if ctx.Err() == nil && stillPending() && backup.Offsite.Problem != err.Error() {
 			backup.Offsite.Problem = err.Error()
 			return errors.Join(err, t.amendOffsite(ctx, backup))

@@ -87,21 +87,35 @@ func (t *term) moveBackup(ctx context.Context, view *store.View, b swarm.Backup)
 	if len(nodes) == 0 || nodes[0].node == b.Node || nodes[0].free != unknownSpace && nodes[0].free <= b.Size {
 		return errors.New("no other node has enough space")
 	}
-	moved := b
-	moved.Node = nodes[0].node
+	return t.rewriteFile(ctx, b, nodes[0].node)
+}
+
+// rewriteFile stores a backup on a node in the current format, records that, and deletes the old file if it
+// is on another node.
+func (t *term) rewriteFile(ctx context.Context, b swarm.Backup, node swarm.NodeID) error {
+	job := "rewrite " + backupName(b)
+	if !t.jobs.TryLock(job) {
+		return errors.New("the file is already being copied")
+	}
+	defer t.jobs.Unlock(job)
+	if record, _ := findBackup(t.Store.View(), b.Volume, b.ID); record.Node != b.Node {
+		return nil
+	}
+	next := b
+	next.Node = node
 	copying, cancel := context.WithTimeout(ctx, timeout(swarm.BackupPolicy{}, []swarm.Backup{b}))
 	defer cancel()
-	_, _, _, err := t.store(copying, moved, func(ctx context.Context, to io.Writer) error { return t.readFile(ctx, b, to) })
-	if err != nil {
+	if _, err := t.store(copying, &next, func(ctx context.Context, to io.Writer) error { return t.readFile(ctx, b, to) }); err != nil {
 		return err
 	}
-	t.storeManifest(ctx, moved)
-	_, err = t.propose(ctx, store.Command{AmendBackup: &store.AmendBackup{Volume: b.Volume, ID: b.ID, Node: &moved.Node}})
+	t.storeManifest(ctx, next)
+	amend := store.AmendBackup{Volume: b.Volume, ID: b.ID, Node: &node, Encrypted: next.Encrypted}
+	_, err := t.propose(ctx, store.Command{AmendBackup: &amend})
 	switch { // after any other error, the record may name either node, so both files stay
-	case err == nil:
-		t.deleteFile(ctx, view, b)
+	case err == nil && node != b.Node:
+		t.deleteFile(ctx, t.Store.View(), b)
 	case errors.Is(err, store.ErrNotFound): // deleted in the meantime
-		t.deleteFile(ctx, view, moved)
+		t.deleteFile(ctx, t.Store.View(), next)
 	}
 	return err
 }

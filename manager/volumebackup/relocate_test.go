@@ -73,12 +73,12 @@ type movingUploader struct {
 	c *bucketCluster
 }
 
-func (u movingUploader) Offsite(ctx context.Context, node swarm.NodeID, r swarm.OffsiteRequest, to io.Writer) (swarm.OffsiteResponse, error) {
-	if node == "n2" {
-		return u.uploader.Offsite(ctx, node, r, to)
+func (u movingUploader) ReadBackup(ctx context.Context, b swarm.Backup, to io.Writer) error {
+	if b.Node == "n2" {
+		return u.uploader.ReadBackup(ctx, b, to)
 	}
-	u.c.do(store.Command{AmendBackup: &store.AmendBackup{Volume: r.Backup.Volume, ID: r.Backup.ID, Node: new(swarm.NodeID("n2"))}})
-	return swarm.OffsiteResponse{}, fs.ErrNotExist
+	u.c.do(store.Command{AmendBackup: &store.AmendBackup{Volume: b.Volume, ID: b.ID, Node: new(swarm.NodeID("n2"))}})
+	return fs.ErrNotExist
 }
 
 func testUploadFollowsMove(c *bucketCluster) {

@@ -188,8 +188,7 @@ func (t *term) mask(ctx context.Context, job *restoreJob) error {
 		return err
 	}
 	run.backup = swarm.Backup{Volume: job.Volume, ID: job.ID, Node: job.To, Type: policy.Type} // like an upload
-	var nodeFailed bool
-	run.backup.Size, run.backup.Digest, nodeFailed, err = t.store(ctx, run.backup, func(ctx context.Context, to io.Writer) error {
+	nodeFailed, err := t.store(ctx, &run.backup, func(ctx context.Context, to io.Writer) error {
 		_, err := t.produce(ctx, run.backup, &swarm.ExecRequest{Task: task, Args: policy.Command, Env: env, Whole: true}, &countingWriter{to: to})
 		return err
 	})

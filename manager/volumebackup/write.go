@@ -108,13 +108,13 @@ func (t *term) writeToCluster(ctx context.Context, backup *swarm.Backup, dump *s
 func (t *term) writeToNode(ctx context.Context, backup *swarm.Backup, dump *swarm.ExecRequest) (nodeFailed bool, err error) {
 	var files swarm.Digest
 	var sent countingWriter
-	size, digest, nodeFailed, err := t.store(ctx, *backup, func(ctx context.Context, to io.Writer) (err error) {
+	nodeFailed, err = t.store(ctx, backup, func(ctx context.Context, to io.Writer) (err error) {
 		sent.to = to
 		files, err = t.produce(ctx, *backup, dump, &sent)
 		return err
 	})
 	if err == nil {
-		backup.Size, backup.Digest, backup.Tree = size, digest, files
+		backup.Tree = files
 	}
 	if !nodeFailed {
 		return false, err
@@ -125,22 +125,6 @@ func (t *term) writeToNode(ctx context.Context, backup *swarm.Backup, dump *swar
 		}
 	}
 	return true, err
-}
-
-// store sends the output of produce to backup.Node. It returns once produce has returned.
-func (t *term) store(ctx context.Context, backup swarm.Backup, produce func(context.Context, io.Writer) error) (size int64, digest swarm.Digest, nodeFailed bool, err error) {
-	producing, stop := context.WithCancel(ctx)
-	content, output := io.Pipe()
-	produced := make(chan error, 1)
-	go func() {
-		err := produce(producing, output)
-		output.CloseWithError(err)
-		produced <- err
-	}()
-	size, digest, err = t.Nodes.KeepBackup(ctx, backup, content)
-	stop()
-	sourceErr := <-produced
-	return size, digest, err != nil && ctx.Err() == nil && !errors.Is(err, sourceErr), err
 }
 
 // expectedSize returns the size of the newest successful backup, or 0.

@@ -18,6 +18,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/util/bytesize"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 const route = "/v1/backup-targets"
@@ -188,14 +189,29 @@ func keyCommand(a *cli.App) *cobra.Command {
 	return a.ListFlags(&cobra.Command{
 		Use: "key NAME", Short: "Print the key that decrypts a target's backups", Args: cobra.ExactArgs(1),
 		Example: "  gitswarm backup target key offsite > backup.key",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			var key control.BackupKey
-			if err := a.Call(cmd.Context(), http.MethodPost, route+"/"+url.PathEscape(args[0])+"/key", nil, nil, "", &key); err != nil {
-				return err
-			}
-			return a.Show(key, func(bool) { fmt.Fprintln(a.Stdout, key.Key) })
-		},
+		RunE:    func(cmd *cobra.Command, args []string) error { return printKey(a, cmd, args[0]) },
 	})
+}
+
+// ClusterKeyCommand returns the command that prints the key of the backups on nodes.
+func ClusterKeyCommand(a *cli.App) *cobra.Command {
+	return a.ListFlags(&cobra.Command{
+		Use: "key", Short: "Print the key that decrypts the backups on nodes", Args: cobra.NoArgs,
+		Long: "Print the key that decrypts the backups on nodes: those of volumes, and that of the cluster's state.\n" +
+			"It never changes. Store it outside the cluster, because you need it if all managers are lost. The nodes\n" +
+			"delete their spare keys once you have run this command.\n\n" +
+			"Anyone who has the key and a backup of the state can control the cluster.",
+		Example: "  gitswarm backup key > backup.key",
+		RunE:    func(cmd *cobra.Command, _ []string) error { return printKey(a, cmd, swarm.NoBackupTarget) },
+	})
+}
+
+func printKey(a *cli.App, cmd *cobra.Command, target string) error {
+	var key control.BackupKey
+	if err := a.Call(cmd.Context(), http.MethodPost, route+"/"+url.PathEscape(target)+"/key", nil, nil, "", &key); err != nil {
+		return err
+	}
+	return a.Show(key, func(bool) { fmt.Fprintln(a.Stdout, key.Key) })
 }
 
 func removeCommand(a *cli.App) *cobra.Command {

@@ -61,7 +61,7 @@ func Command(a *cli.App) *cobra.Command {
 
 	nodes, backups := node.Command(a), volume.BackupCommand(a)
 	nodes.AddCommand(machine.AddCommand(a), token.JoinCommand(a))
-	backups.AddCommand(backuptarget.Command(a))
+	backups.AddCommand(backuptarget.ClusterKeyCommand(a), backuptarget.Command(a))
 	root.AddCommand(cluster.Commands(a)...)
 	root.AddCommand(stack.Commands(a)...)
 	root.AddCommand(nodes, backups, ui.Command(a), env.Command(a), kv.Command(a), machine.Command(a), token.Command(a),

@@ -206,8 +206,11 @@ func (t Targets) adopt(ctx context.Context, client *offsite.Target, target swarm
 	return t.Import(ctx, target.Name)
 }
 
-// Key returns a target's age identity.
+// Key returns a target's age identity. That of swarm.NoBackupTarget opens the backups on nodes.
 func (t Targets) Key(ctx context.Context, name string) (string, error) {
+	if name == swarm.NoBackupTarget {
+		return t.clusterKey(ctx)
+	}
 	target, err := t.get(name)
 	if err != nil {
 		return "", err
