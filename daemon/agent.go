@@ -219,7 +219,7 @@ func (d *daemon) nodeDescriber(
 		description.BusyPorts = slices.DeleteFunc(description.BusyPorts, routes.Holds)
 		description.Repair, description.MTU = links.Repair(), links.OverlayMTU()
 		description.Paths, description.FloatingIP = links.Paths(), floating.Report()
-		description.Builder = builder.Status()
+		description.Builder, description.NetworkMounts = builder.Status(), d.config.networkMounts()
 		description.API = d.apiStatus()
 		description.Health, description.LowSpace = resources.Health()
 		description.Health.ManagerError, description.Health.BuildThrottle = d.managerError(), builder.Throttle()

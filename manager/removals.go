@@ -266,8 +266,10 @@ func (r *renderer) abandonedData(ctx context.Context, p *proposal, stack *swarm.
 	for _, service := range stack.Services {
 		for _, mount := range service.Task.Mounts {
 			switch id := swarm.NewVolumeID(stack.Name, mount.Source); {
-			case mount.Kind == swarm.MountBind && slices.Contains(service.DataPaths(), mount.Target):
-				names = append(names, mount.Source)
+			case mount.Kind == swarm.MountBind:
+				if slices.Contains(service.DataPaths(), mount.Target) || p.view.HostDirectoriesOf(stack.Name).Written(mount, stack.Name) {
+					names = append(names, mount.Source)
+				}
 			case mount.Kind != swarm.MountVolume || mount.Source == "" || takenOver(id, mount.Target):
 			case mount.Implicit != 0:
 				for _, id := range writtenVolumes(p.view, stack.Name, mount) {

@@ -244,9 +244,7 @@ func (w *worker) create(ctx context.Context) error {
 		Revision: w.task.Revision, LogOwner: w.task.LogOwner,
 	}
 	_, c.Secret = secretspec.Ref(w.spec)
-	if w.task.NeedsFiles {
-		c.NeedsFiles = w.spec.DataDirectories(w.task.DataPaths)
-	}
+	c.NeedsFiles = w.requiredMounts()
 	w.mu.Unlock()
 	if c.Spec.NetworkOf != "" && c.Spec.Hostname == "" {
 		c.Spec.Hostname = w.agent.hostnameOf(c.Beside) // as in Docker; the shared /etc/hosts has no other

@@ -25,7 +25,7 @@ type watchedMount struct {
 	hostwatch.Mount
 	target    string
 	bit       uint64 // of swarm.TaskStatus.EmptyMounts
-	data      bool   // it is one of the spec's DataDirectories
+	data      bool   // see hostdir.IsData
 	elsewhere bool   // its data is on another node, so the runtime rejects the task if it has no files
 }
 
@@ -39,7 +39,7 @@ func (w *worker) watchedMounts() (mounts []watchedMount) {
 			continue
 		}
 		abandoned, claimed := w.task.Startup.Claimed[m.Target]
-		isData := slices.ContainsFunc(w.spec.DataDirectories(w.task.DataPaths), func(other swarm.Mount) bool { return other.Target == m.Target })
+		required := slices.ContainsFunc(w.requiredMounts(), func(other swarm.Mount) bool { return other.Target == m.Target })
 		mounts = append(mounts, watchedMount{
 			Mount: hostwatch.Mount{
 				Path: hostdir.Path(m), Task: w.id, Claimed: claimed, Abandoned: abandoned, Output: w.task.Job,
@@ -48,10 +48,23 @@ func (w *worker) watchedMounts() (mounts []watchedMount) {
 				Incomplete: w.seen.Incomplete != "" && w.spec.StorageOf(w.seen.Incomplete).Mount == &w.spec.Mounts[i],
 			},
 			target: m.Target, bit: hostdir.Bit(w.spec, m.Target),
-			data: isData, elsewhere: w.task.NeedsFiles && isData,
+			data: hostdir.IsData(m, w.task.DataPaths), elsewhere: required,
 		})
 	}
 	return mounts
+}
+
+// requiredMounts returns the bind mounts that must have files, because the task's data is on another node. It must
+// be called with w.mu held.
+func (w *worker) requiredMounts() []swarm.Mount {
+	if !w.task.NeedsFiles {
+		return nil
+	}
+	required := w.task.Startup.Required
+	if len(required) == 0 { // the manager is older
+		return w.spec.DataDirectories(w.task.DataPaths)
+	}
+	return slices.DeleteFunc(slices.Clone(w.spec.Mounts), func(m swarm.Mount) bool { return !slices.Contains(required, m.Target) })
 }
 
 // awaitHostDirectories delays the creation of a container, which would create its host directories, while

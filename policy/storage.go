@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -26,6 +27,7 @@ func JudgeStorage(before, after *swarm.Stack, where func(swarm.VolumeID) string)
 type Storage struct {
 	Where     func(swarm.VolumeID) string // names the node of a volume that holds data; "" if it holds none
 	Continued func(swarm.Mount) bool      // reports whether a mount of a removed service needs no approval
+	Written   func(swarm.Mount) bool      // reports whether a node has data in the directory of a bind mount; may be nil
 	Deployed  bool                        // the stack has been healthy, so its host directories may hold data
 	Names     []swarm.VolumeName          // of the volumes that were renamed or handed over
 	WorkTree  string                      // the project's directory, if `gitswarm up` runs the stack
@@ -113,8 +115,8 @@ func StorageRisks(before, after *swarm.Stack, storage Storage) []swarm.Risk {
 		case stays:
 			why = append(why, storage.hiddenDirectories(before.Name, after, old, now)...)
 		default:
-			for _, mount := range databaseDirectories(old) {
-				if !mountsDirectory(after, mount) && !storage.Continued(mount) {
+			for _, mount := range storage.dataDirectories(old) {
+				if storage.holdsData(old, mount) && !mountsDirectory(after, mount) && !storage.Continued(mount) {
 					text := fmt.Sprintf("service %s is removed, and no other service mounts its host directory %s", old.Name, mount.Source)
 					why = append(why, riskTo(swarm.RiskHiddenData, before.Name, old.Name, mount, text))
 				}
@@ -137,31 +139,48 @@ func carriesOver(old, now swarm.Service, implicit swarm.Mount) bool {
 	return copied && old.Replicas <= 1
 }
 
-// databaseDirectories returns the bind mounts in which a service's image declares that it keeps data.
-func databaseDirectories(service swarm.Service) []swarm.Mount {
-	if len(service.DataPaths()) == 0 {
-		return nil
+// dataDirectories returns the bind mounts in which a service may keep data.
+func (s Storage) dataDirectories(service swarm.Service) []swarm.Mount {
+	mounts := service.DataDirectories()
+	for _, mount := range hostdir.Data(&service) {
+		if s.holdsData(service, mount) && !slices.ContainsFunc(mounts, func(m swarm.Mount) bool { return m.Target == mount.Target }) {
+			mounts = append(mounts, mount)
+		}
 	}
-	return service.DataDirectories()
+	return mounts
+}
+
+// holdsData reports whether a bind mount has data, according to its node or to the service's image.
+func (s Storage) holdsData(service swarm.Service, mount swarm.Mount) bool {
+	return slices.Contains(service.DataPaths(), mount.Target) || s.Written != nil && s.Written(mount)
 }
 
 func mountsDirectory(stack *swarm.Stack, mount swarm.Mount) bool {
 	return slices.ContainsFunc(stack.Services, func(s swarm.Service) bool {
-		return slices.ContainsFunc(s.Task.Mounts, func(m swarm.Mount) bool { return m.Kind == swarm.MountBind && m.Source == mount.Source })
+		return slices.ContainsFunc(s.Task.Mounts, func(m swarm.Mount) bool {
+			return m.Kind == swarm.MountBind && (path.Clean(m.Source) == path.Clean(mount.Source) || showsThrough(m, mount))
+		})
 	})
 }
 
-// hiddenDirectories reports which host directories a single-writer service would no longer find. Merely
-// dropping a bind mount counts only where the image keeps data, because many hold source code or logs.
+// showsThrough reports whether a mount of a parent directory shows a bind mount's files at the same path.
+func showsThrough(parent, mount swarm.Mount) bool {
+	rest, inside := strings.CutPrefix(path.Clean(mount.Target), path.Clean(parent.Target)+"/")
+	return inside && parent.Kind == swarm.MountBind && path.Join(parent.Source, rest) == path.Clean(mount.Source)
+}
+
+// hiddenDirectories reports which host directories a service would no longer find.
 func (s Storage) hiddenDirectories(stack swarm.StackName, after *swarm.Stack, old, now swarm.Service) (why []swarm.Risk) {
-	for _, mount := range old.DataDirectories() {
+	for _, mount := range s.dataDirectories(old) {
+		parent := now.Task.CoverOf(mount.Target).Mount
 		dir := path.Clean(mount.Source)
 		at := slices.IndexFunc(now.Task.Mounts, func(m swarm.Mount) bool { return path.Clean(m.Target) == path.Clean(mount.Target) })
 		switch {
 		case at >= 0 && now.Task.Mounts[at].Kind == swarm.MountBind && path.Clean(now.Task.Mounts[at].Source) == dir:
+		case parent != nil && showsThrough(*parent, mount):
 		case at >= 0 && mount.WorkTree && slices.ContainsFunc(Inherited(old, now), func(m swarm.Mount) bool { return m.Target == mount.Target }):
 		case at >= 0 && s.becomesVolume(after, mount, now.Task.Mounts[at]):
-		case at >= 0 || slices.Contains(old.DataPaths(), mount.Target):
+		case at >= 0 || s.holdsData(old, mount):
 			text := fmt.Sprintf("%s would start without its data, which remains in the host directory %s: %s", old.Name, dir, s.instead(stack, now, mount.Target))
 			risk := riskTo(swarm.RiskHiddenData, stack, old.Name, mount, text)
 			risk.Empty = volumeAt(after.Name, now, mount.Target)

@@ -180,10 +180,19 @@ func (s *comparison) stranded(st *replica, t, keeper *task) bool {
 		}
 	}
 	unplaced := keeper.Node == "" && keeper.Status.Message != ""
+	if keeper.DataNode == t.Node && (unplaced || st.refusedElsewhere()) {
+		return true
+	}
 	if sv := st.service; sv.back && sv.want != nil && claims(sv.want) { // the task's own revision has failed
 		return unplaced
 	}
 	return unplaced && def != nil && (claims(def) || hasImplicitData(def, t.Task))
+}
+
+// refusedElsewhere reports whether the replica's last task to end was refused by a node that lacks its host directories.
+func (st *replica) refusedElsewhere() bool {
+	last := st.newest(func(t *task) bool { return !t.live() && t.Status.Started.IsZero() || t.Status.State.Running() })
+	return last != nil && last.environment() && last.DataNode != "" && last.DataNode != last.Node
 }
 
 // moveOff asks a task to go for the one that its replica moves to.
@@ -253,6 +262,9 @@ func (st *replica) moving() bool {
 
 // waitsForNode reports whether the replica has stopped, and no node can take its next task.
 func (st *replica) waitsForNode() bool {
+	if st.refusedElsewhere() {
+		return !st.any(func(t *task) bool { return t.Status.State.Running() })
+	}
 	return st.any((*task).live) && !st.any(func(t *task) bool { return t.live() && !t.unplaced() })
 }
 

@@ -61,13 +61,13 @@ func (s *changes) fill(st *replica, g target, fresh bool) {
 }
 
 // dataNodeChanged reports whether a task's successor has no reason to be refused for lack of the replica's host
-// directories: their node is back, or it was drained or removed, so that the replica may start without them.
+// directories: their node is back.
 func (s *situation) dataNodeChanged(t *task) bool {
 	if t.DataNode == "" || t.DataNode == t.Node {
 		return false
 	}
 	home := s.node(t.DataNode)
-	return home == nil || takes(home) || home.Availability == swarm.NodeDrained
+	return home != nil && takes(home)
 }
 
 // successorDue reports whether a task was asked to go for another that is not

@@ -87,6 +87,8 @@ type Startup struct {
 	Claimed map[string]int64 `cbor:"9,keyasint,omitempty" json:",omitempty"`
 	// DataChange is that of the task, if Task.DataNode is another node.
 	DataChange DirectoryChange `cbor:"10,keyasint,omitzero" json:",omitzero"`
+	// Required has the targets of the bind mounts that must have files, if Task.DataNode is another node.
+	Required []string `cbor:"440,keyasint,omitempty" json:",omitempty"`
 	// Protected is set if the service has file backups or a standby copy. The node then reports StrayData.
 	Protected bool `cbor:"5,keyasint,omitempty" json:",omitempty"`
 }

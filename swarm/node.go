@@ -122,6 +122,8 @@ type NodeDescription struct {
 	HostRoutes []string     `cbor:"170,keyasint,omitempty"` // IPv4 prefixes that the host routes, its gateways and resolvers (/32); sorted
 	Paths      []PathReport `cbor:"171,keyasint,omitempty"` // to other nodes, where they do not work as configured
 
+	NetworkMounts []string `cbor:"440,keyasint,omitempty" json:",omitempty"` // mount points of NFS and other shared file systems; sorted
+
 	Unserved Unserved `cbor:"150,keyasint,omitzero"`
 
 	FailingRoutes []FailingRoute `cbor:"470,keyasint,omitempty" json:",omitempty"` // by service and route

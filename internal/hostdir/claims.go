@@ -38,6 +38,18 @@ type Claim struct {
 	// Superseded is set on a Released claim once the replica has served on another node. Its data has gone on
 	// without these files, so a start on them would roll it back.
 	Superseded bool `cbor:"13,keyasint,omitempty"`
+
+	Role Role `cbor:"440,keyasint,omitzero"`
+
+	// Stamp is the identity that a restore gave the files. See Claims.Volumes.
+	Stamp swarm.VolumeStamp `cbor:"441,keyasint,omitzero"`
+}
+
+// Role is what a directory is to the service that claims it. It is zero before swarm.DefaultsLevel.
+type Role struct {
+	Data     bool   `cbor:"1,keyasint,omitempty"` // its mount is among the service's Data, and Local; the claim then outlives its node
+	Root     string `cbor:"2,keyasint,omitempty"` // the one of the stack's Roots that has it, if any
+	Separate bool   `cbor:"3,keyasint,omitempty"` // see the function of that name
 }
 
 // Key identifies a claim. The keys of a stack's claims begin with its name and a slash.
@@ -77,6 +89,18 @@ func (l Claims) To(mounts ...swarm.Mount) Claims {
 	})
 }
 
+// Overlapping returns the claims to the directories of the given mounts, and to those above and below them.
+func (l Claims) Overlapping(mounts ...swarm.Mount) Claims {
+	return l.Where(func(c Claim) bool {
+		return slices.ContainsFunc(mounts, func(m swarm.Mount) bool { return Overlap(Path(m), c.Path) })
+	})
+}
+
+// Written reports whether one of the stacks has data in the directory of a mount.
+func (l Claims) Written(mount swarm.Mount, stacks ...swarm.StackName) bool {
+	return slices.ContainsFunc(l.To(mount), func(c Claim) bool { return c.Role.Data && c.HasData() && slices.Contains(stacks, c.Service.Stack()) })
+}
+
 // Of returns the claims of a replica.
 func (l Claims) Of(service swarm.ServiceID, slot int) Claims {
 	return l.Where(func(c Claim) bool { return c.Service == service && c.Slot == slot })
@@ -93,6 +117,24 @@ func (l Claims) Newest() (newest Claim, found bool) {
 	return newest, found
 }
 
+// Current leaves out the claims to files that a replica has left behind, or that another service has taken over.
+func (l Claims) Current() Claims {
+	type use struct {
+		service swarm.ServiceID
+		slot    int
+		path    string
+	}
+	byUse := make(map[use]Claims)
+	for _, c := range l {
+		key := use{c.Service, c.Slot, c.Path}
+		byUse[key] = append(byUse[key], c)
+	}
+	return l.Where(func(c Claim) bool {
+		newest, _ := byUse[use{c.Service, c.Slot, c.Path}].Newest()
+		return c.Node == newest.Node && !c.TakenOver
+	})
+}
+
 // Home returns the claim that records where a replica's data is. That is its own, or else that of a service
 // which wrote its data directory and no longer does, as before a rename or a move to another stack.
 func (l Claims) Home(id swarm.ServiceID, slot int, service *swarm.Service, writes func(Claim) bool) (Claim, bool) {
@@ -101,7 +143,7 @@ func (l Claims) Home(id swarm.ServiceID, slot int, service *swarm.Service, write
 		return own, true
 	}
 	isFormer := func(c Claim) bool { return c.Slot == slot && (c.Service == id || !writes(c)) }
-	if former, inherits := l.To(service.DataDirectories()...).Where(isFormer).Newest(); inherits {
+	if former, inherits := l.To(Data(service)...).Where(isFormer).Newest(); inherits {
 		return former, true
 	}
 	return own, found
@@ -118,7 +160,7 @@ func (l Claims) Outdated(home swarm.NodeID) Claims {
 
 // LastChange returns the latest recorded change of a service's data directories on a node.
 func (l Claims) LastChange(service *swarm.Service, node swarm.NodeID) (last swarm.DirectoryChange) {
-	for _, m := range service.DataDirectories() {
+	for _, m := range Data(service) {
 		for _, c := range l.To(m) {
 			if c.Node == node && c.HasData() && c.Changed > last.Time {
 				last = swarm.DirectoryChange{Target: m.Target, Time: c.Changed}
@@ -162,6 +204,7 @@ type Use struct {
 	Refused      bool // the node has rejected an earlier task of the replica, because the files were only on its DataNode
 
 	Changed int64 // see Claim.Changed
+	Role    Role
 }
 
 type replicaPath struct {
@@ -175,7 +218,7 @@ func (u Use) claim() Claim {
 	t := u.Task
 	return Claim{
 		Node: t.Node, Path: u.Path, Service: t.Service, Slot: t.Slot, Since: t.Created, Served: !t.Status.Healthy.IsZero(), Empty: u.Empty,
-		Changed: u.Changed,
+		Changed: u.Changed, Role: u.Role,
 	}
 }
 
@@ -259,7 +302,7 @@ func (l Claims) after(use Use, own Claims, writes func(Claim) bool) (next Claim,
 	}
 	renewed := old
 	renewed.Served, renewed.Empty, renewed.Local = old.Served || next.Served, old.Empty && next.Empty, old.Local || next.Local
-	renewed.Changed = cmp.Or(next.Changed, old.Changed)
+	renewed.Changed, renewed.Role = cmp.Or(next.Changed, old.Changed), next.Role
 	ranElsewhere := func(c Claim) bool { return c.Since.After(old.Since) && c.Since.Before(next.Since) }
 	returned := old.TakenOver && next.Since.After(old.Since) && use.Running || slices.ContainsFunc(own, ranElsewhere)
 	if next.Served && returned {

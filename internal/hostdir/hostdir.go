@@ -37,13 +37,12 @@ func inAny(name string, dirs []string) bool {
 
 // Mounts returns the mounts for which a service's tasks make claims.
 func Mounts(service *swarm.Service) (mounts []swarm.Mount) {
-	if !slices.ContainsFunc(service.Task.Mounts, func(m swarm.Mount) bool { return m.Kind == swarm.MountBind }) {
+	if !slices.ContainsFunc(service.Task.Mounts, isBind) {
 		return nil
 	}
-	dataPaths, own := service.DataPaths(), service.DataDirectories()
+	declared := Declared(service)
 	for _, m := range service.Task.Mounts {
-		isOwn := slices.ContainsFunc(own, func(o swarm.Mount) bool { return o.Target == m.Target })
-		if Watched(m, dataPaths) || isOwn && !m.WorkTree {
+		if Watched(m, declared) {
 			mounts = append(mounts, m)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 
 // Superseded returns the claims to files on which a replica must not start until a user adopts them.
 func (l Claims) Superseded(service *swarm.Service, slot int) Claims {
-	return l.To(service.DataDirectories()...).Where(func(c Claim) bool { return c.Superseded && c.Slot == slot })
+	return l.To(Data(service)...).Where(func(c Claim) bool { return c.Superseded && c.Slot == slot })
 }
 
 // AbandonedOn reports whether a user has given up all of the claims on a node, and there is at least one.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/control/backend"
@@ -14,8 +15,9 @@ import (
 
 // abandonDirectory is releaseVolume for the path of a host directory.
 func (s *Server) abandonDirectory(ctx context.Context, request volumeBody) (*body[Done], error) {
-	var node swarm.Node
-	if request.Node != "" {
+	node := swarm.Node{ID: swarm.NodeID(request.Node)}
+	isClaimed := func(c hostdir.Claim) bool { return c.Node == node.ID } // the node may have been removed
+	if request.Node != "" && !slices.ContainsFunc(records(s.View()).HostDirectories(), isClaimed) {
 		var err error
 		if node, err = s.node(request.Node); err != nil {
 			return nil, err
@@ -29,7 +31,7 @@ func (s *Server) abandonDirectory(ctx context.Context, request volumeBody) (*bod
 		request.Volume, s.hostname(id))
 	for _, c := range records(s.View()).HostDirectories().Outdated(id) {
 		line := "\n" + s.hostname(c.Node) + " may have older files in that directory; a service starts on them if no other node can run it"
-		if c.Path == path.Clean(request.Volume) && !c.Empty && !c.Superseded && !strings.Contains(text, line) {
+		if _, removed := s.node(string(c.Node)); removed == nil && c.Path == path.Clean(request.Volume) && !c.Empty && !c.Superseded && !strings.Contains(text, line) {
 			text += line
 		}
 	}

@@ -1,6 +1,8 @@
 package dispatcher
 
 import (
+	"slices"
+
 	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -23,6 +25,36 @@ func (x *claimIndex) on(node swarm.NodeID, mounts []swarm.Mount) (claimed map[st
 		}
 	}
 	return claimed
+}
+
+// required returns the Startup.Required of a task that is away from its data: the mounts that have files there. If
+// none is known to, any might have.
+func (x *claimIndex) required(id swarm.TaskID, mounts []swarm.Mount) []string {
+	task, _ := x.view.Task(id)
+	there := x.view.HostDirectories().Where(func(c hostdir.Claim) bool { return c.Node == task.DataNode })
+	var filled, wanted []string
+	for _, m := range mounts {
+		claims := there.Overlapping(m)
+		if slices.ContainsFunc(claims, hostdir.Claim.HasData) {
+			filled = append(filled, m.Target)
+		}
+		if !claims.AbandonedOn(task.DataNode) {
+			wanted = append(wanted, m.Target)
+		}
+	}
+	if len(filled) > 0 {
+		return filled
+	}
+	return wanted
+}
+
+// withoutRequiredFiles returns part for a node from before swarm.DefaultsLevel, which decides by itself.
+func withoutRequiredFiles(part swarm.Assignment) swarm.Assignment {
+	part.Tasks = slices.Clone(part.Tasks) // shared with other sessions
+	for i := range part.Tasks {
+		part.Tasks[i].Startup.Required = nil
+	}
+	return part
 }
 
 func (x *claimIndex) load() map[hostdir.Directory]int64 {

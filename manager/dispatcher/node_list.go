@@ -119,6 +119,9 @@ func (s *session) partOf(b *stackIndex, stack swarm.StackName) swarm.Assignment 
 	if s.level < swarm.OwnershipLevel {
 		part = withoutDataPaths(part)
 	}
+	if s.level < swarm.DefaultsLevel {
+		part = withoutRequiredFiles(part)
+	}
 	if s.level < 15 {
 		part = withoutLevel15(part)
 	}

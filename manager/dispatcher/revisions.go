@@ -25,6 +25,7 @@ type serviceSummary struct {
 	dependsOn []swarm.Dependency
 	startup   swarm.Startup
 	hostDirs  []swarm.Mount
+	needed    []swarm.Mount // see hostdir.Needed
 }
 
 // load returns the services of a rendered stack, or none for the empty digest.
@@ -49,6 +50,7 @@ func (c *revisionCache) load(ctx context.Context, blobs Blobs, content swarm.Dig
 		services = append(services, serviceSummary{
 			name: service.Name, spec: service.Spec, manifest: service.Task.Manifest, startup: startupOf(&service, awaited[service.Name]),
 			depth: depthOf(&stack, service.Name, depths), dependsOn: service.DependsOn, hostDirs: hostdir.Mounts(&service),
+			needed: hostdir.Needed(&stack, &service),
 		})
 	}
 
@@ -102,6 +104,10 @@ func (d *Dispatcher) withDepths(ctx context.Context, view *store.View, stack swa
 				task.Startup = service.startup
 			}
 			task.Startup.Claimed = claims.on(node, service.hostDirs)
+			if task.NeedsFiles && len(service.needed) > 0 {
+				task.Startup.Required = claims.required(task.ID, service.needed)
+				task.NeedsFiles = len(task.Startup.Required) > 0
+			}
 		}
 	}
 	return parts

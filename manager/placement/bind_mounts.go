@@ -7,38 +7,104 @@ import (
 	"sync"
 
 	"github.com/gitswarm/gitswarm/internal/hostdir"
+	"github.com/gitswarm/gitswarm/internal/util/shellwords"
 	"github.com/gitswarm/gitswarm/manager/scheduler"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/reconciler"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// preferBindMountNode makes a replica with writable bind mounts prefer the node that has their files.
-// Unlike a volume, a bind mount does not pin the replica, because the directory may be a network
-// share that all nodes mount. Another node checks that before it starts the task, see dataNode.
+// preferBindMountNode sends a replica with bind mounts to the node that has their files. If that node cannot take
+// it, another one may have the same files, as a copy or on a shared disk. That node checks before it starts the
+// task, see directories.dataNode.
 func preferBindMountNode(w *scheduler.Wanted, view *store.View, stackView reconciler.View, service swarm.Service, task swarm.Task) {
-	if !service.WritesFolders() && len(service.DataDirectories()) == 0 {
+	if !slices.ContainsFunc(service.Task.Mounts, func(m swarm.Mount) bool { return m.Kind == swarm.MountBind }) {
 		return
 	}
-	tasks := stackView.Tasks
-	same := func(t *swarm.Task) bool { return t.Service == w.Service && t.Slot == w.Slot }
 	stored := storedDirectories(view, stackView, service)
+	if !service.WritesFolders() && len(stored.needed(&service)) == 0 && len(service.DataDirectories()) == 0 {
+		return
+	}
 	home, abandoned := stored.home(service, w.Slot)
-	claims := stored.claims.To(service.DataDirectories()...)
+	claims := stored.claims.To(hostdir.Data(&service)...)
 	if w.Home = home; task.DataNode != "" && !claims.AbandonedOn(task.DataNode) {
 		w.Home = task.DataNode
 	}
-	needsData := task.DataNode != "" && stored.dataNode(view, service, w.Slot) != "" // the task may have waited since before that ended
+	needsData := task.DataNode != "" && stored.dataNode(service, w.Slot) != "" // the task may have waited since before that ended
 	outdated, superseded := claims.Outdated(w.Home), claims.Superseded(&service, w.Slot)
 	if needsData || abandoned && hasNodeWithout(view, service, slices.Concat(outdated, superseded)) {
 		avoidNodesOf(w, outdated)
 	}
 	avoidSupersededFiles(w, view, service, superseded)
-	for i := range tasks {
-		if t := &tasks[i]; same(t) && t.Node == w.Home && holds(t) {
+	stored.pinToHome(w, &service)
+	w.Blocked = cmp.Or(w.Blocked, stored.scattered(&service, w.Slot, w.Home))
+	stored.keepTogether(w, &service)
+	for i := range stackView.Tasks {
+		if t := &stackView.Tasks[i]; t.Service == w.Service && t.Slot == w.Slot && t.Node == w.Home && holds(t) {
 			w.Earlier = append(w.Earlier, t.ID)
 		}
 	}
+}
+
+// pinToHome spares a task the attempts on other nodes if the node with its data can take it, or is about to return.
+func (d directories) pinToHome(w *scheduler.Wanted, service *swarm.Service) {
+	paths, node := d.heldOn(service, w.Home), nodeIn(d.nodes(), w.Home)
+	switch {
+	case len(paths) == 0 || !service.Fits(&node):
+	case TakesTasks(node):
+		w.Constraints = append(slices.Clone(w.Constraints), "node.id=="+string(node.ID))
+	case node.Availability == swarm.NodeDrained && node.KeepsVolumes:
+		w.Blocked = cmp.Or(w.Blocked, fmt.Sprintf("its data is in %s on %s, which is drained", paths[0], hostnameIn(d.nodes(), node.ID)))
+	}
+}
+
+// scattered explains why a replica cannot start if one of its directories was restored to home and another was not.
+func (d directories) scattered(service *swarm.Service, slot int, home swarm.NodeID) string {
+	if !d.holds(service, home) {
+		return ""
+	}
+	for _, m := range d.needed(service) {
+		left, found := d.claims.To(m).Of(swarm.NewServiceID(d.stack.Record.Name, service.Name), slot).Where(hostdir.Claim.HasData).Newest()
+		if found && !slices.ContainsFunc(d.claims.To(m), func(c hostdir.Claim) bool { return c.Node == home }) {
+			return fmt.Sprintf("host directory %s is on %s, but its other data is on %s. Restore it there, or run `gitswarm volume abandon %s --node %s`",
+				left.Path, hostnameIn(d.nodes(), left.Node), hostnameIn(d.nodes(), home), shellwords.Quote(left.Path), left.Node)
+		}
+	}
+	return ""
+}
+
+// keepTogether makes the replicas that share a directory follow the first one that is placed. That one goes where
+// all of them can run, if there is such a node.
+func (d directories) keepTogether(w *scheduler.Wanted, service *swarm.Service) {
+	group := sharingServices(d.stack, *service)
+	if len(group) == 0 || len(d.shared(service, w.Slot)) == 0 {
+		return
+	}
+	w.Near = string(swarm.NewServiceID(d.stack.Record.Name, group[0].Name))
+	if w.Home != "" && d.dataNode(*service, w.Slot) != "" {
+		return
+	}
+	if home := nodeIn(d.nodes(), w.Home); !TakesTasks(home) || !service.Fits(&home) {
+		w.Home = ""
+	}
+	suitsAll := func(node swarm.Node) bool {
+		return TakesTasks(node) && !slices.ContainsFunc(group, func(s *swarm.Service) bool { return s.Replicas > 0 && !s.Fits(&node) })
+	}
+	if !slices.ContainsFunc(d.nodes(), suitsAll) {
+		w.Near, w.NearOnly = string(w.Service), service.Replicas > 1 || w.Slot > 1
+		return
+	}
+	w.NearOnly = true
+	for _, member := range group {
+		if member.Replicas > 0 && member.Name != service.Name {
+			w.Constraints = slices.Concat(w.Constraints, member.Constraints)
+		}
+	}
+}
+
+// heldDirectory returns a host directory whose data keeps a replica from leaving a node, or "".
+func heldDirectory(view *store.View, stackView reconciler.View, service swarm.Service, task swarm.Task) string {
+	return cmp.Or(storedDirectories(view, stackView, service).heldOn(&service, task.Node)...)
 }
 
 func avoidNodesOf(w *scheduler.Wanted, claims hostdir.Claims) {
@@ -84,30 +150,6 @@ func pinToWorkTree(w *scheduler.Wanted, view *store.View, stackView reconciler.V
 	}
 }
 
-// home returns the node that has a replica's host directories, and whether a user has given up their
-// files. A replica without a claim stays where it last ran: a directory that is new to it is prepared there.
-func (d directories) home(service swarm.Service, slot int) (node swarm.NodeID, abandoned bool) {
-	stack := d.stack.Record.Name
-	isForeign := func(c hostdir.Claim) bool { return c.Service.Stack() != stack && d.writes(c) } // a stack shares its directories
-	claim, found := d.claims.Home(swarm.NewServiceID(stack, service.Name), slot, &service, isForeign)
-	if !found {
-		return replicaNode(d.stack, service, slot), false
-	}
-	wanted := func(c hostdir.Claim) bool { return c.Node == claim.Node && !c.Released }
-	return claim.Node, !slices.ContainsFunc(d.claims.To(hostdir.Mounts(&service)...), wanted)
-}
-
-// dataNode returns the value of Task.DataNode for a new task. It is empty if the replica is meant to
-// leave its data: that was abandoned, its node was drained or removed, or the constraints now exclude it.
-func (d directories) dataNode(view *store.View, service swarm.Service, slot int) swarm.NodeID {
-	id, abandoned := d.home(service, slot)
-	home, known := view.Node(id)
-	if !known || abandoned || home.Availability == swarm.NodeDrained || !service.Fits(&home) {
-		return ""
-	}
-	return home.ID
-}
-
 // setDataNodes fills in the DataNode and DataChange of new tasks. It counts the claims that the same decision records.
 func (p *Placer) setDataNodes(view *store.View, stackView reconciler.View, created []swarm.Task) {
 	current := sync.OnceValue(func() directories {
@@ -116,11 +158,27 @@ func (p *Placer) setDataNodes(view *store.View, stackView reconciler.View, creat
 		return d
 	})
 	for i, task := range created {
-		if service, _ := ServiceOf(stackView, task); len(service.DataDirectories()) > 0 {
-			created[i].DataNode = current().dataNode(view, service, task.Slot)
+		if service, _ := ServiceOf(stackView, task); len(hostdir.Needed(revisionOf(stackView, &service), &service)) > 0 {
+			created[i].DataNode = current().dataNode(service, task.Slot)
 			created[i].DataChange = current().claims.LastChange(&service, created[i].DataNode)
 		}
 	}
+}
+
+// withRunDirectories sends a cron job or one-off command to its service's bind mounts, and returns its Task.DataNode.
+func withRunDirectories(w *scheduler.Wanted, view *store.View, stackView reconciler.View, service swarm.Service) swarm.NodeID {
+	d := storedDirectories(view, stackView, service)
+	if service.WritesFolders() || len(d.needed(&service)) > 0 {
+		w.Home = runNode(d.claims, view.Tasks(w.Service.Stack()), w.Service, service)
+	}
+	if !d.holds(&service, w.Home) {
+		w.Home = cmp.Or(d.homeOfPeers(&service, 1), w.Home)
+	}
+	if !d.holds(&service, w.Home) {
+		return ""
+	}
+	d.pinToHome(w, &service)
+	return w.Home
 }
 
 // runNode returns the node on which a cron job or one-off command finds its service's bind mounts. That is

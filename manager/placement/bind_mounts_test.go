@@ -141,7 +141,7 @@ func TestARollbackReturnsToTheNodeOfItsHostDirectory(t *testing.T) {
 				uses = append(uses, hostdir.Use{Task: &view.Tasks[i], Path: hostdir.Path(mount)})
 			}
 		}
-		d := directories{stack: view, writes: func(hostdir.Claim) bool { return true }}
+		d := directories{stack: view, nodes: func() []swarm.Node { return nil }, writes: func(hostdir.Claim) bool { return true }}
 		d.claims = d.claims.Observe(uses, d.writes).Put
 		if got, _ := d.home(healthy, 1); got != test.want {
 			t.Errorf("%s: the replica returns to %s, want %s", name, got, test.want)
@@ -172,7 +172,7 @@ func TestFilesCopiedAfterARefusalAreNoSharedMount(t *testing.T) {
 		tasks := []swarm.Task{task("n1", 1, served), task(test.refusedOn, 2, swarm.TaskStatus{State: swarm.TaskRejected, StartedEmpty: test.empty}), task("n2", 3, served)}
 		var claims hostdir.Claims
 		for n := range tasks {
-			claims = claims.With(claims.Observe(usesBy(d.store.View(), &service, mounts, tasks[:n+1]), func(hostdir.Claim) bool { return true }))
+			claims = claims.With(claims.Observe(usesBy(d.store.View(), &service, mounts, nil, tasks[:n+1]), func(hostdir.Claim) bool { return true }))
 		}
 		if got := claims.Outdated("n2"); len(got) != test.outdated {
 			t.Errorf("%s: got outdated claims %+v, want %d", name, got, test.outdated)
@@ -180,7 +180,7 @@ func TestFilesCopiedAfterARefusalAreNoSharedMount(t *testing.T) {
 	}
 }
 
-func TestWaitingTaskAvoidsOutdatedFilesOnlyWhileItsDataIsWanted(t *testing.T) {
+func TestWaitingTaskAvoidsOutdatedFilesUntilItsDataIsAbandoned(t *testing.T) {
 	mounts := []swarm.Mount{{Kind: swarm.MountBind, Source: "/srv/db", Target: "/data"}}
 	service := swarm.Service{Name: "db", Spec: "v1", Mode: swarm.Replicated, Replicas: 1, Task: swarm.TaskSpec{Mounts: mounts}}
 	stackView := reconciler.View{Record: swarm.StackRecord{Name: "shop"}, Accepted: &swarm.Stack{Services: []swarm.Service{service}}}
@@ -207,8 +207,8 @@ func TestWaitingTaskAvoidsOutdatedFilesOnlyWhileItsDataIsWanted(t *testing.T) {
 		if got := constraints(); len(got) != 1 {
 			t.Fatalf("before the %s, the constraints are %q, want one that excludes n1", name, got)
 		}
-		if d.propose(giveUp); len(constraints()) > 0 {
-			t.Errorf("after the %s, the task still waits because of %q", name, constraints())
+		if d.propose(giveUp); (len(constraints()) > 0) != (name == "drain") {
+			t.Errorf("after the %s, the constraints are %q", name, constraints())
 		}
 	}
 }
@@ -242,7 +242,7 @@ func TestSupersededFilesAreNoLastResortUntilTheyAreAdopted(t *testing.T) {
 		d.propose(store.Command{AdoptDirectory: &hostdir.Adoption{
 			Directory: hostdir.Directory{Node: "n1", Path: "/srv/db"}, Services: []swarm.ServiceID{"shop/db"}, Replaces: []swarm.NodeID{"n2"},
 		}})
-		if w := wantedOf(d.store.View(), stackView, task); w.Home != "n1" || !slices.Equal(w.Constraints, []string{"node.id!=n2"}) || w.Blocked != "" {
+		if w := wantedOf(d.store.View(), stackView, task); w.Home != "n1" || !slices.Equal(w.Constraints, []string{"node.id!=n2", "node.id==n1"}) || w.Blocked != "" {
 			t.Errorf("after the %s and the adoption, got %+v, want the task on n1", name, w)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 // directories is what a stack's placement knows about host directories.
 type directories struct {
 	stack  reconciler.View
+	nodes  func() []swarm.Node
 	claims hostdir.Claims
 	writes func(hostdir.Claim) bool // whether the claim's service still has the directory
 }
@@ -20,8 +21,8 @@ type directories struct {
 // storedDirectories returns the recorded claims that may concern a service. It reads no revision of
 // another stack, whose services are therefore taken to keep their directories.
 func storedDirectories(view *store.View, stackView reconciler.View, service swarm.Service) directories {
-	d := directories{stack: stackView, claims: view.HostDirectoriesOf(stackView.Record.Name)}
-	if len(service.DataDirectories()) > 0 {
+	d := directories{stack: stackView, nodes: sync.OnceValue(view.Nodes), claims: view.HostDirectoriesOf(stackView.Record.Name)}
+	if len(hostdir.Data(&service)) > 0 {
 		d.claims = view.HostDirectories()
 	}
 	d.writes = writesOf(view, stackView, nil)
@@ -29,7 +30,7 @@ func storedDirectories(view *store.View, stackView reconciler.View, service swar
 }
 
 func (p *Placer) directories(view *store.View, stackView reconciler.View) directories {
-	return directories{stack: stackView, claims: view.HostDirectories(), writes: writesOf(view, stackView, p.content)}
+	return directories{stack: stackView, nodes: sync.OnceValue(view.Nodes), claims: view.HostDirectories(), writes: writesOf(view, stackView, p.content)}
 }
 
 // writesOf returns directories.writes. content may be nil.
@@ -54,6 +55,11 @@ func writesOf(view *store.View, stackView reconciler.View, content func(swarm.Di
 // It also covers the tasks of a cluster from before claims were recorded.
 func (p *Placer) ClaimDirectories(view *store.View, stackView reconciler.View) (update hostdir.Update) {
 	if uses := usesOf(view, stackView); len(uses) > 0 {
+		if !p.store.Speaks(swarm.DefaultsLevel) {
+			for i := range uses {
+				uses[i].Role = hostdir.Role{}
+			}
+		}
 		d := p.directories(view, stackView)
 		update = d.claims.Observe(uses, d.writes)
 	}
@@ -74,16 +80,18 @@ func usesOf(view *store.View, stackView reconciler.View) (uses []hostdir.Use) {
 		return slices.Concat(stackView.Tasks, runs)
 	})
 	for _, stack := range stacksOf(stackView) {
+		roots := hostdir.Roots(stack.Services)
 		for i := range stack.Services {
 			if mounts := hostdir.Mounts(&stack.Services[i]); len(mounts) > 0 {
-				uses = append(uses, usesBy(view, &stack.Services[i], mounts, tasks())...)
+				uses = append(uses, usesBy(view, &stack.Services[i], mounts, roots, tasks())...)
 			}
 		}
 	}
 	return uses
 }
 
-func usesBy(view *store.View, service *swarm.Service, mounts []swarm.Mount, tasks []swarm.Task) (uses []hostdir.Use) {
+func usesBy(view *store.View, service *swarm.Service, mounts []swarm.Mount, roots []string, tasks []swarm.Task) (uses []hostdir.Use) {
+	data := hostdir.Local(hostdir.Data(service), service, view.Nodes())
 	for i := range tasks {
 		task := &tasks[i]
 		if !startedAs(task, service) {
@@ -100,6 +108,12 @@ func usesBy(view *store.View, service *swarm.Service, mounts []swarm.Mount, task
 				Task: task, Path: hostdir.Path(m), Running: running,
 				Empty: task.Status.EmptyMounts&bit != 0, StartedEmpty: task.Status.StartedEmpty&bit != 0,
 				Refused: wasRefused(tasks, task, bit),
+			}
+			if slices.ContainsFunc(data, func(d swarm.Mount) bool { return d.Target == m.Target }) {
+				use.Role = hostdir.Role{Data: true, Separate: task.Slot > 0 && hostdir.Separate(service, task.Slot)}
+				if !service.Mode.PerNode() {
+					use.Role.Root = hostdir.RootOf(roots, use.Path)
+				}
 			}
 			if task.Status.DataChange.Target == m.Target {
 				use.Changed = task.Status.DataChange.Time
@@ -128,4 +142,22 @@ func startedAs(t *swarm.Task, service *swarm.Service) bool {
 		return t.Spec == service.Spec
 	}
 	return service.Schedule.Line != "" && !t.ForRestore() && !t.IsPreStart()
+}
+
+// revisionOf returns the revision that has a service, or nil.
+func revisionOf(stackView reconciler.View, service *swarm.Service) *swarm.Stack {
+	for _, stack := range stacksOf(stackView) {
+		if found, exists := stack.Service(service.Name); exists && found.Spec == service.Spec {
+			return stack
+		}
+	}
+	return nil
+}
+
+// sharingServices returns a service and those that are linked to it by host paths which one of them writes.
+func sharingServices(stackView reconciler.View, service swarm.Service) []*swarm.Service {
+	return linkedServices(stackView, service, func(a, b *swarm.Service) bool {
+		_, shared := a.SharedHostPath(b)
+		return shared
+	})
 }

@@ -31,6 +31,7 @@ func (p *Placer) AssignRun(view *store.View, stackView reconciler.View, service 
 		wanted.Constraints = append(restoreConstraints(stackView, service, task.Node), excludeOlderNodes(view)...)
 	} else {
 		withRunData(&wanted, view, stackView, service)
+		task.DataNode = withRunDirectories(&wanted, view, stackView, service)
 	}
 	blockInRehearsal(&wanted, view, service, *task)
 	placement := p.occupancy.place([]scheduler.Wanted{wanted}, nil)[0]
@@ -56,7 +57,7 @@ func (p *Placer) AssignRun(view *store.View, stackView reconciler.View, service 
 	return nil
 }
 
-// withRunData makes a run go where the volumes and bind mounts of its service are.
+// withRunData makes a run go where the volumes of its service are.
 func withRunData(wanted *scheduler.Wanted, view *store.View, stackView reconciler.View, service swarm.Service) {
 	for _, id := range MountedVolumes(wanted.Service.Stack(), service) {
 		kept, dropped := VolumesNamed(view, id)
@@ -69,10 +70,6 @@ func withRunData(wanted *scheduler.Wanted, view *store.View, stackView reconcile
 		}
 	}
 	withVolumeGroup(wanted, view, stackView, service)
-	if service.WritesFolders() {
-		stack := wanted.Service.Stack()
-		wanted.Home = runNode(view.HostDirectoriesOf(stack), view.Tasks(stack), wanted.Service, service)
-	}
 }
 
 // excludeOlderNodes returns placement constraints that exclude nodes whose builds do not support

@@ -36,6 +36,7 @@ type Wanted struct {
 	Group        string // names the tasks whose new volumes must be on one node: that of the first one placed
 	FollowsGroup bool   // false if NewVolumes are all of the group's, and keep it with the others already
 	Near         string // names the tasks that prefer one node: without a Home, that of the first one placed
+	NearOnly     bool   // it waits rather than go elsewhere than the first one of Near
 	Blocked      string // why it must wait whatever the nodes are like; empty if it need not
 
 	// Peers are all services of the task's quorum group, its own included. Their tasks count as one

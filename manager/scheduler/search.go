@@ -79,6 +79,11 @@ func (s *search) pick(w *Wanted, t *trial) (*nodeUsage, string) {
 		near := *w
 		near.Home = node
 		w = &near
+		if r := s.cluster.usage[node]; w.NearOnly {
+			if refused := s.demand.refuses(r, s.holding(r)); refused.text != "" {
+				return nil, tally{refused, 1}.String() + ", which has the host directory that it shares"
+			}
+		}
 	}
 	if w.Home != "" {
 		if r, why := s.home(w); r != nil || why != "" {

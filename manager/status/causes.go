@@ -93,7 +93,7 @@ const maxDependencyDepth = 3
 func (s Snapshot) replicaCause(history []swarm.Task) string {
 	for _, task := range slices.Backward(history) {
 		if s.lacksDirectory(task) {
-			return s.lostNodeCause(task.DataNode)
+			return s.directoryCause(task)
 		}
 		if s.awaitsDirectory(task) {
 			return problemID(codeHostDirectoryMissing, string(task.Service.Stack()))

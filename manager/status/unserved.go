@@ -54,8 +54,8 @@ func (s Snapshot) unserved(r swarm.StackRecord, service swarm.Service, recent ti
 	})
 	for _, t := range tasks {
 		switch state := t.Status.State; {
-		case !state.Live() && t.Status.Cause == swarm.CauseEnvironment && t.DataNode != "" && !s.there(t.DataNode):
-			u.Blocked = true // its host directories are on a lost node
+		case !state.Live() && s.lacksDirectory(t):
+			u.Blocked = true
 		case !state.Live():
 			failed = failed || (state == swarm.TaskFailed || state == swarm.TaskRejected) && t.Status.Since.After(recent)
 		case t.Desired > swarm.DesiredRun || t.Excused != "":

@@ -31,7 +31,7 @@ func (ch *change) updateClaims(update hostdir.Update) {
 	for _, claim := range update.Put {
 		old, _ := get[hostdir.Claim](ch.txn, tableHostDirectories, claim.Key())
 		_, isMember := get[swarm.Node](ch.txn, tableNodes, string(claim.Node))
-		if isMember && !old.Abandoned.After(claim.Abandoned) {
+		if (isMember || old.Role.Data) && !old.Abandoned.After(claim.Abandoned) {
 			put(ch.txn, tableHostDirectories, claim)
 			ch.marks.node(claim.Node)
 		}
@@ -51,10 +51,9 @@ func (ch *change) abandonDirectory(dir hostdir.Directory) error {
 		stacks = append(stacks, claim.Service.Stack())
 	}
 	ch.excuseRefusals(dir.Node)
-	node, _ := get[swarm.Node](ch.txn, tableNodes, string(dir.Node))
 	for _, stack := range slices.Compact(stacks) {
 		ch.marks.stack(stack)
-		text := fmt.Sprintf("host directory %s on %s was abandoned%s and may start empty", dir.Path, nameOf(node), ch.byWhom())
+		text := fmt.Sprintf("host directory %s on %s was abandoned%s and may start empty", dir.Path, ch.hostname(dir.Node), ch.byWhom())
 		ch.event(swarm.Event{Kind: "volume", Stack: stack, Node: dir.Node, Text: text})
 	}
 	ch.marks.node(dir.Node)
@@ -69,7 +68,7 @@ func (ch *change) adoptDirectory(adoption hostdir.Adoption) error {
 		return fmt.Errorf("adopt host directory %s: %w", dir.Path, ErrNotFound)
 	}
 	for _, node := range adoption.Replaces {
-		_ = ch.abandonDirectory(hostdir.Directory{Node: node, Path: dir.Path}) // a removed node has no claims
+		_ = ch.abandonDirectory(hostdir.Directory{Node: node, Path: dir.Path}) // a removed node may have no claims
 	}
 	adopted := hostdir.Claim{Node: dir.Node, Path: dir.Path, Slot: 1, Since: ch.now, Served: true}
 	for _, claim := range claims {
@@ -101,9 +100,10 @@ func (ch *change) excuseRefusals(home swarm.NodeID) {
 	}
 }
 
+// dropClaimsOn forgets the directories of a removed node. Its data stays claimed, so that no service starts without it.
 func (ch *change) dropClaimsOn(node swarm.NodeID) {
 	for _, claim := range ch.view().HostDirectories() {
-		if claim.Node == node {
+		if keeps := claim.Role.Data && claim.HasData(); claim.Node == node && !keeps {
 			remove(ch.txn, tableHostDirectories, claim)
 		}
 	}

@@ -24,6 +24,7 @@ func (k Cluster) hiddenData(c Change) (found []Question) {
 	for _, risk := range policy.StorageRisks(c.withUnprovenSwitches(), cmp.Or(c.Mounted, c.Next), policy.Storage{
 		Where:     k.HoldsData,
 		Continued: func(mount swarm.Mount) bool { return k.continues(c, mount) },
+		Written:   func(mount swarm.Mount) bool { return k.HostDirectories().Written(mount, c.Stack, c.Former) },
 		WorkTree:  c.WorkTree,
 		Names:     k.namesAfter(c),
 		Deployed:  c.Healthy != nil || k.directoriesInUse(c),

@@ -15,7 +15,7 @@ import (
 func (k Cluster) directoriesInUse(c Change) bool {
 	return slices.ContainsFunc(k.HostDirectories(), func(claim hostdir.Claim) bool {
 		uses := func(service swarm.Service) bool {
-			return len(hostdir.Claims{claim}.To(service.DataDirectories()...)) > 0
+			return len(hostdir.Claims{claim}.To(hostdir.Data(&service)...)) > 0
 		}
 		if stack := claim.Service.Stack(); stack != c.Stack && stack != c.Former {
 			isUsed := c.Running != nil && slices.ContainsFunc(c.Running.Services, uses)
@@ -31,7 +31,7 @@ func (k Cluster) directoriesInUse(c Change) bool {
 func (k Cluster) unreachableDirectories(c Change) (found []Question) {
 	writes := func(claim hostdir.Claim) bool { return hostdir.Writes(k.Future().newest[claim.Service.Stack()], claim) }
 	for _, w := range NewWriters(c.Healthy, c.Next) {
-		for _, mount := range w.Service.DataDirectories() {
+		for _, mount := range hostdir.Data(w.Service) {
 			if !slices.ContainsFunc(w.Spec.Mounts, func(m swarm.Mount) bool { return m.Target == mount.Target }) {
 				continue
 			}
@@ -50,7 +50,7 @@ func (k Cluster) unreachableDirectories(c Change) (found []Question) {
 				continue
 			}
 			found = append(found, Question{c.risk(swarm.RiskOtherNode, w.Service.Name, mount.Source,
-				"%s would start on another node than %s, which has the data of %s in the host directory %s",
+				"%s cannot run on %s, which has the data of %s in the host directory %s, and would wait until the files are copied or abandoned",
 				w.Service.Name, name, claim.Service, mount.Source), alternative})
 		}
 	}

@@ -57,7 +57,7 @@ func (c *Controller) claimAwaited(ctx context.Context, dir hostdir.Directory) er
 			service, _ := c.state.ServiceOfTask(view, task)
 			claim := hostdir.Claim{Node: dir.Node, Path: dir.Path, Service: task.Service, Slot: task.Slot, Since: task.Created}
 			recorded := func(other hostdir.Claim) bool { return other.Key() == claim.Key() }
-			if len(hostdir.Claims{claim}.To(service.DataDirectories()...)) > 0 && !slices.ContainsFunc(view.HostDirectoriesOf(record.Name), recorded) {
+			if len(hostdir.Claims{claim}.To(hostdir.Data(&service)...)) > 0 && !slices.ContainsFunc(view.HostDirectoriesOf(record.Name), recorded) {
 				update.Put = append(update.Put, claim)
 			}
 		}
@@ -135,7 +135,7 @@ func (c *Controller) planAdoption(ctx context.Context, view *store.View, dir hos
 		}
 	}
 	if len(adoption.Services) == 0 {
-		return adoption, fmt.Errorf("%w: no deployed service with one replica has its data at that path", store.ErrNotFound)
+		return adoption, fmt.Errorf("%w: no deployed service has its data at that path", store.ErrNotFound)
 	}
 	stack = adoption.Services[0].Stack()
 	for _, task := range view.Tasks(stack) {
@@ -161,7 +161,7 @@ func (c *Controller) writersOf(ctx context.Context, view *store.View, dir string
 				return nil, fmt.Errorf("read stack %s: %w", record.Name, err)
 			}
 			for _, service := range content.Services {
-				if slices.ContainsFunc(service.DataDirectories(), func(m swarm.Mount) bool { return hostdir.Path(m) == dir }) {
+				if slices.ContainsFunc(hostdir.Data(&service), func(m swarm.Mount) bool { return hostdir.Path(m) == dir }) {
 					writers[swarm.NewServiceID(record.Name, service.Name)] = &service
 				}
 			}

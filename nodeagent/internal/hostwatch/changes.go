@@ -20,12 +20,10 @@ func (r *Record) LastChange(ctx context.Context, path string) (int64, bool) {
 	return inTime(ctx, &r.walks, path, lastChange)
 }
 
-// Outdated reports whether a directory has the files of a container of this node, and lacks a change that another
-// node has seen in its own. It reports false if either is unknown.
+// Outdated reports whether a directory has files, and lacks a change that another node has seen in its own. A copy
+// that was made after the change is newer than it. It reports false if the directory cannot be read.
 func (r *Record) Outdated(ctx context.Context, path string, change int64) bool {
-	used := false
-	_ = r.update(Mount{Path: path}, func(e *entry) { used = e.Written }) // Lost has reported any error
-	if now, ok := r.look(ctx, path); !used || !ok || !now.hasFiles || now.remote {
+	if now, ok := r.look(ctx, path); !ok || !now.hasFiles || now.remote {
 		return false
 	}
 	last, ok := r.LastChange(ctx, path)

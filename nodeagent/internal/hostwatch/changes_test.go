@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestOnlyFilesThatAContainerLeftBeforeAChangeAreOutdated(t *testing.T) {
+func TestOnlyFilesFromBeforeAChangeAreOutdated(t *testing.T) {
 	dir, record := t.TempDir(), New(filepath.Join(t.TempDir(), "record"))
 	file := filepath.Join(dir, "table", "rows")
 	write := func() int64 {
@@ -20,12 +20,6 @@ func TestOnlyFilesThatAContainerLeftBeforeAChangeAreOutdated(t *testing.T) {
 		return changed
 	}
 	left := write()
-	if record.Outdated(t.Context(), dir, left+1) {
-		t.Error("files that no container has used here are outdated")
-	}
-	if _, err := record.Observe(t.Context(), Mount{Path: dir, Task: "shop/db.1.a"}, false); err != nil {
-		t.Fatal(err)
-	}
 	if record.Outdated(t.Context(), dir, left) {
 		t.Error("files that have the change are outdated")
 	}

@@ -102,7 +102,7 @@ func (r *Record) IsEmpty(ctx context.Context, path string) bool {
 }
 
 // Observe records the state of a directory on which a container is running, or has just ended. It reports
-// whether the directory is known never to have had a file.
+// whether the directory is known never to have had a file. That is also true of a path that is a file itself.
 func (r *Record) Observe(ctx context.Context, m Mount, running bool) (empty bool, _ error) {
 	now, ok := r.look(ctx, m.Path)
 	if !ok || now.directory == (identity{}) {
@@ -119,7 +119,7 @@ func (r *Record) Observe(ctx context.Context, m Mount, running bool) (empty bool
 		e.Filled = now.hasFiles && !now.disposable && !m.Incomplete && (e.Filled || !m.FirstStart)
 		e.Database = e.Filled && (e.Database || m.Database)
 		e.Written = e.Written || now.hasFiles
-		empty = !e.Written
+		empty = !e.Written || now.isFile
 	})
 	return empty, err
 }

@@ -34,6 +34,7 @@ type identity struct {
 type sight struct {
 	directory identity
 	hasFiles  bool
+	isFile    bool // the path is a regular file
 	remote    bool // other hosts may change it
 
 	// temporary is the entry of a temporary root that the path is below. While that lasts, nothing was cleaned.
@@ -67,7 +68,8 @@ func lookAt(path string) (s sight, err error) {
 	}
 	var kind uint16
 	if s.directory, kind, err = identify(path); err != nil || kind != unix.S_IFDIR {
-		s.hasFiles = kind == unix.S_IFREG
+		s.isFile = kind == unix.S_IFREG
+		s.hasFiles = s.isFile
 		return s, err
 	}
 	var stat unix.Statfs_t
