@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/manager/scheduler"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/reconciler"
@@ -41,6 +42,10 @@ func (p *Placer) MustStop(view *store.View, node swarm.NodeID, read func(swarm.S
 			continue
 		}
 		if !found || service.Mode.PerNode() {
+			continue
+		}
+		if dir := heldDirectory(view, stackView, service, task); dir != "" {
+			stops = append(stops, stopPrefix(task)+"its data is in the host directory "+dir+" on this node")
 			continue
 		}
 		moved := wantedBy(view, stackView, service, task)
@@ -104,7 +109,7 @@ func isStopOf(task swarm.Task) func(string) bool {
 // isPinned reports whether a task would not start on another node even if one had the capacity.
 func isPinned(view *store.View, stackView reconciler.View, service swarm.Service, task swarm.Task) bool {
 	local := func(v swarm.KeptVolume) bool { return v.Node == task.Node }
-	return slices.ContainsFunc(wantedBy(view, stackView, service, task).Volumes, local) ||
+	return slices.ContainsFunc(wantedBy(view, stackView, service, task).Volumes, local) || heldDirectory(view, stackView, service, task) != "" ||
 		slices.Contains(reconciler.Leftovers(stackView, view.Now()), task.ID)
 }
 
@@ -140,7 +145,7 @@ func LeftBehind(view *store.View, node swarm.NodeID, stops []string, read func(s
 			// A stopped replica starts again with the newest definition, and has data only where it last ran.
 			service, found = stackView.Accepted.Service(task.Service.Name())
 			home, abandoned := storedDirectories(view, stackView, service).home(service, task.Slot)
-			hasData := len(service.DataDirectories()) > 0 && home == node && !abandoned
+			hasData := len(hostdir.Data(&service)) > 0 && home == node && !abandoned
 			found = found && hasData && fitsElsewhere()
 		}
 		dirs := service.WrittenFolders()

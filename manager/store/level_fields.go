@@ -6,6 +6,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/continuous"
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/internal/previewenv"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -497,6 +498,10 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.Task]("Implicit"):         swarm.DefaultsLevel,
 		fieldOf[swarm.TaskStatus]("Writes"):     swarm.DefaultsLevel,
 		fieldOf[swarm.Volume]("Implicit"):       swarm.DefaultsLevel,
+
+		fieldOf[swarm.NodeDescription]("NetworkMounts"): swarm.DefaultsLevel,
+		fieldOf[hostdir.Claim]("Role"):                  swarm.DefaultsLevel,
+		fieldOf[hostdir.Claim]("Stamp"):                 swarm.DefaultsLevel,
 
 		// These are only in snapshots.
 		fieldOf[meta]("Audits"):                        swarm.VariablesLevel,
