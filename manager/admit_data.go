@@ -94,7 +94,7 @@ func (r *renderer) guardData(ctx context.Context, p *proposal) (failed error) {
 		// A volume that is empty now may be in use by the time that a postponed change is deployed.
 		postponed := c.before != nil && (c.head.Unbuilt || c.record.Frozen() || p.deploy.Restrict(c.found.Name))
 		cluster.HoldsData = func(id swarm.VolumeID) string {
-			return cmp.Or(r.holdsData(p.view, id, postponed), nodeOfOtherReplica(p.view, c.before, id))
+			return cmp.Or(r.holdsData(p.view, id, postponed), nodeWithImplicitData(p.view, c.before, id))
 		}
 		mounted, err := r.asMounted(p.view, c)
 		if err != nil {

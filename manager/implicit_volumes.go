@@ -1,11 +1,12 @@
 package manager
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 
-	"github.com/gitswarm/gitswarm/manager/internal/ownership"
+	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -57,13 +58,8 @@ func (*renderer) addImplicitVolumes(_ context.Context, _ *proposal, c *candidate
 }
 
 // writtenVolumes returns the volumes that the replicas of a service have written through an implicit mount.
-func writtenVolumes(view *store.View, stack swarm.StackName, mount swarm.Mount) (ids []swarm.VolumeID) {
-	for _, volume := range view.VolumesOwnedBy(stack) {
-		if volume.Current() && mount.Provides(stack, volume.ID) {
-			ids = append(ids, volume.ID)
-		}
-	}
-	return ids
+func writtenVolumes(view *store.View, stack swarm.StackName, mount swarm.Mount) []swarm.KeptVolume {
+	return slices.DeleteFunc(view.VolumesOwnedBy(stack), func(v swarm.KeptVolume) bool { return !v.Current() || !mount.Provides(stack, v.ID) })
 }
 
 // newImplicitVolumes tells a plan's reader where the data will be that a change newly puts into anonymous volumes.
@@ -111,14 +107,20 @@ func (c *candidate) checkImplicitVolumes() {
 	}
 }
 
-// nodeOfOtherReplica names a node on which any replica has written an implicit volume of a stack, or returns "".
-func nodeOfOtherReplica(view *store.View, stack *swarm.Stack, id swarm.VolumeID) string {
-	if stack == nil || !slices.ContainsFunc(stack.Volumes, func(v swarm.Volume) bool { return v.Implicit && ownership.Declared(stack.Name, v) == id }) {
-		return ""
-	}
-	for _, volume := range view.VolumesOwnedBy(view.VolumeOwner(id)) {
-		if first, slot := volume.ID.SplitSlot(); first == id && slot > 1 && volume.Current() {
-			return hostname(view, volume.Node)
+// nodeWithImplicitData names a node on which any replica has written an implicit volume of a stack, or may have
+// because it has not been examined. It returns "" if there is none.
+func nodeWithImplicitData(view *store.View, stack *swarm.Stack, id swarm.VolumeID) string {
+	for _, service := range cmp.Or(stack, &swarm.Stack{}).Services {
+		for _, mount := range service.Task.ImplicitVolumes() {
+			if !mount.Provides(stack.Name, id) {
+				continue
+			}
+			if written := writtenVolumes(view, stack.Name, mount); len(written) > 0 {
+				return hostname(view, written[0].Node)
+			}
+			if node := placement.UnexaminedOn(view.Tasks(stack.Name), service.Name); node != "" {
+				return hostname(view, node)
+			}
 		}
 	}
 	return ""

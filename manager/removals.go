@@ -271,9 +271,9 @@ func (r *renderer) abandonedData(ctx context.Context, p *proposal, stack *swarm.
 					names = append(names, mount.Source)
 				}
 			case mount.Kind != swarm.MountVolume || mount.Source == "" || takenOver(id, mount.Target):
-			case mount.Implicit != 0:
-				for _, id := range writtenVolumes(p.view, stack.Name, mount) {
-					names = append(names, p.view.VolumeName(id).Shown())
+			case mount.Implicit != 0 && placement.UnexaminedOn(p.view.Tasks(stack.Name), service.Name) == "":
+				for _, v := range writtenVolumes(p.view, stack.Name, mount) {
+					names = append(names, p.view.VolumeName(v.ID).Shown())
 				}
 			case p.view.VolumeOwner(id) == stack.Name || slices.Contains(service.DataPaths(), mount.Target):
 				names = append(names, p.view.VolumeName(id).Shown())
@@ -300,7 +300,7 @@ func (c *candidate) removedServices() []swarm.ServiceID {
 // hadVolumes reports whether a removed service mounted a volume managed by the cluster.
 func (c *candidate) hadVolumes(id swarm.ServiceID) bool {
 	service, _ := c.before.Service(id.Name())
-	return len(placement.MountedVolumes(c.found.Name, service)) > 0
+	return slices.ContainsFunc(service.Task.Mounts, swarm.Mount.Named) // the data guard asks about implicit ones
 }
 
 func servicesOf(stack swarm.StackName, services []swarm.Service) []swarm.ServiceID {

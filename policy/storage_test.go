@@ -59,7 +59,7 @@ func TestDataThatWouldBeLeftBehindIsAskedAbout(t *testing.T) {
 		{"the same volume at another path and there", stackOf(mounts(volume("store", "/a"))), stackOf(mounts(volume("store", "/a"), volume("store", "/b"))), ""},
 		{"a part whose whole is mounted above", stackOf(mounts(part)), stackOf(mounts(volume("data", "/"))), "at /db"},
 		{"a part that is seen where it was", stackOf(mounts(deep)), stackOf(mounts(volume("data", "/data"))), ""},
-		{"a volume that ends with each container", stackOf(mounts(volume("store", "/data"))), stackOf(mounts(volume("", "/data"))), "lost if the replica's node fails"},
+		{"a volume that ends with each container", stackOf(mounts(volume("store", "/data"))), stackOf(mounts(volume("", "/data"))), "becomes an anonymous volume"},
 		{"another volume", stackOf(mounts(volume("store", "/data"))), stackOf(mounts(volume("pgdata", "/data"))), "volume shop/store on node1: /data becomes volume shop/pgdata"},
 		{"a volume without data", stackOf(mounts(volume("bare", "/data"))), stackOf(mounts(volume("pgdata", "/data"))), ""},
 		{"another stack's volume", stackOf(mounts(volume("store", "/data"))), stackOf(mounts(volume("blog/store", "/data"))), "becomes volume blog/store"},

@@ -36,7 +36,7 @@ func parseStack(t *testing.T, text string) *swarm.Stack {
 		service.Task.Follows = Follows(stack, service)
 		service.Spec = swarm.Digest(fmt.Sprintf("%+v", service.Task))
 	}
-	return stack
+	return new(stack.WithImplicitVolumes())
 }
 
 // healthcheck is shared, because its address is part of the fake digests.

@@ -317,23 +317,19 @@ func (s *changes) clear(st *replica) {
 	}
 }
 
-// rests returns the task that says where the folders are of a replica that is not wanted
-// now, or nil: an operator may scale a database to none, and back.
+// rests returns the task that says where the data is of a replica that is not wanted now, or nil: an operator
+// may scale a database to none, and back. That is data in host directories, or in anonymous volumes that its
+// node has yet to examine, and would delete with the task.
 func (s *changes) rests(st *replica) *task {
-	if !st.service.keepsUnwanted() {
+	want := st.service.want
+	if want == nil || want.Mode != swarm.Replicated {
 		return nil
 	}
 	return st.newest(func(t *task) bool {
-		return !t.Status.Healthy.IsZero() && t.Desired < swarm.DesiredRemove && (t.live() || t.asked())
+		unexamined := !t.Status.Writes.Examined && hasImplicitData(want, t.Task)
+		stopped := !t.Status.Healthy.IsZero() && t.Desired < swarm.DesiredRemove && (t.live() || t.asked())
+		return stopped && (want.WritesFolders() || unexamined)
 	})
-}
-
-// keepsUnwanted reports whether a replica that is scaled away leaves a task, see rests.
-func (sv *service) keepsUnwanted() bool {
-	if sv.want == nil || sv.want.Mode != swarm.Replicated {
-		return false
-	}
-	return sv.want.WritesFolders()
 }
 
 // drop forgets a task.

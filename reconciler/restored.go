@@ -170,10 +170,12 @@ func (s *situation) holdsRestoredData(sv, migration *service) bool {
 func (s *situation) sharesData(sv, migration *service) bool {
 	own := func(m swarm.Mount) bool {
 		same := func(other swarm.Mount) bool { return other.Source == m.Source }
-		return m.Kind == swarm.MountVolume && m.Source != "" && !slices.ContainsFunc(migration.want.Task.Mounts, same)
+		return m.Named() && !slices.ContainsFunc(migration.want.Task.Mounts, same)
 	}
 	sameApplication := sv.want.Task.Image == migration.want.Task.Image && !slices.ContainsFunc(sv.want.Task.Mounts, own)
-	return sameApplication || s.dependsOnAny(sv, func(d *service) bool { return d.want != nil && !d.ends && mountsVolume(d.want) })
+	return sameApplication || s.dependsOnAny(sv, func(d *service) bool {
+		return d.want != nil && !d.ends && (mountsVolume(d.want) || len(d.want.Task.ImplicitVolumes()) > 0)
+	})
 }
 
 // dependsOnAny reports whether sv depends on a service that matches, directly or through others.

@@ -39,7 +39,8 @@ func TestAnonymousDataIsUpdatedStopFirst(t *testing.T) {
 	for dir, want := range map[string]swarm.Order{
 		"/data": swarm.StopFirst, "/tmp": swarm.StartFirst, "/var/cache/nginx": swarm.StartFirst, "/app/node_modules": swarm.StartFirst,
 	} {
-		service := swarm.Service{Replicas: 3, Image: swarm.ImageFacts{Volumes: []string{dir}}}
+		stack := swarm.Stack{Services: []swarm.Service{{Replicas: 3, Image: swarm.ImageFacts{Volumes: []string{dir}}}}}
+		service := stack.WithImplicitVolumes().Services[0]
 		if got := service.OrderOf(startFirst); got != want {
 			t.Errorf("%s: order is %s, want %s", dir, got, want)
 		}

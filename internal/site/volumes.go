@@ -195,11 +195,11 @@ func (t *term) plan(ctx context.Context, view *store.View, record swarm.StateBac
 	wanted, shared := make(map[swarm.VolumeID]swarm.SlotSet), make(map[swarm.VolumeID]bool)
 	var deployed map[swarm.VolumeID]bool
 	gather := func(stack swarm.StackName, content *swarm.Stack, service swarm.Service) {
-		for _, id := range placement.MountedVolumes(stack, service) {
+		owner, _ := view.Stack(stack)
+		for _, id := range placement.MountedByReplicas(owner, service) {
 			if deployed[id] {
 				continue
 			}
-			owner, _ := view.Stack(stack)
 			wanted[id] = wanted[id].With(volumeslots.Wanted(owner, service, view.Tasks(stack)).List()...)
 			shared[id] = shared[id] || volumeslots.Directories(id, stack, []swarm.Service{service}, "1") == nil
 			if image := t.Image(view, content, service); image.Lost && service.Backup != nil {

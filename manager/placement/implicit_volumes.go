@@ -68,6 +68,18 @@ func awaitExamination(w *scheduler.Wanted, stackView reconciler.View, task swarm
 	}
 }
 
+// UnexaminedOn returns a node that has not said whether a replica of a service has written to its implicit
+// volumes, or "".
+func UnexaminedOn(tasks []swarm.Task, service string) swarm.NodeID {
+	for i := range tasks {
+		t := &tasks[i]
+		if t.Service.Name() == service && !t.Status.Healthy.IsZero() && !t.Status.Writes.Examined && lastStarted(tasks, *t).ID == t.ID {
+			return t.Node
+		}
+	}
+	return ""
+}
+
 // preferLastNode keeps a replica with anonymous volumes where it is. It then keeps its caches, and finds what
 // its last container writes when it stops.
 func preferLastNode(w *scheduler.Wanted, stackView reconciler.View, service swarm.Service, task swarm.Task) {

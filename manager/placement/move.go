@@ -28,7 +28,11 @@ func (p *Placer) Unsuited(view *store.View, tasks []swarm.Task, volumes []swarm.
 		w := wantedBy(view, stackView, service, task)
 		moving := func(v swarm.KeptVolume) bool { return slices.Contains(volumes, v.ID) }
 		w.Node, w.Volumes, w.Dropped = to, slices.DeleteFunc(slices.Clone(w.Volumes), moving), slices.DeleteFunc(w.Dropped, moving)
-		if !slices.ContainsFunc(MountedVolumes(task.Service.Stack(), service), func(id swarm.VolumeID) bool { return !slices.Contains(volumes, id) }) {
+		stays := func(id swarm.VolumeID) bool {
+			unwritten := isImplicit(task.Service.Stack(), service, id) && len(view.CopiesOf(id)) == 0
+			return !slices.Contains(volumes, id) && !unwritten
+		}
+		if !slices.ContainsFunc(MountedVolumes(task.Service.Stack(), service), stays) {
 			w.Blocked = "" // it concerns the files that are left behind
 		}
 		owner := swarm.NewServiceID(task.Service.Stack(), service.Task.Beside())

@@ -48,7 +48,7 @@ func withRestoredVolume(w *scheduler.Wanted, view *store.View, stackView reconci
 	})
 	for _, member := range linkedServices(stackView, service, shareVolume) {
 		w.Constraints = append(w.Constraints, restoreConstraints(stackView, *member, r.To)...)
-		for _, id := range MountedVolumes(stackView.Record.Name, *member) {
+		for _, id := range MountedVolumes(stackView.Record.Name, member.ReplicaWith(stackView.Record.Name, volume)) {
 			kept, _ := VolumesNamed(view, id)
 			for _, v := range kept {
 				switch node := cmp.Or(restoringOn(view, v), v.Node); {

@@ -96,6 +96,9 @@ func blockUntilRestored(w *scheduler.Wanted, view *store.View, stackView reconci
 // UncreatedVolumes returns the volumes that a stack's accepted revision mounts and that no node has.
 func UncreatedVolumes(view *store.View, stackView reconciler.View) (ids []swarm.VolumeID) {
 	for _, service := range stackView.Accepted.Services {
+		if slices.ContainsFunc(stackView.Tasks, func(t swarm.Task) bool { return t.Service.Name() == service.Name && t.Status.Writes.Examined }) {
+			service.Task = service.Task.WithoutImplicitVolumes() // it runs on them already
+		}
 		for _, id := range MountedVolumes(stackView.Record.Name, service) {
 			if slices.Contains(ids, id) || !ownsVolume(stackView, id) || slices.ContainsFunc(view.CopiesOf(id), swarm.KeptVolume.Current) {
 				continue

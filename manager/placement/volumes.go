@@ -17,6 +17,11 @@ func MountedVolumes(stack swarm.StackName, service swarm.Service) []swarm.Volume
 	return ownership.Mounted(stack, service.Task)
 }
 
+// MountedByReplicas is MountedVolumes with the implicit volumes of all replicas.
+func MountedByReplicas(record swarm.StackRecord, service swarm.Service) []swarm.VolumeID {
+	return ownership.MountedByReplicas(record, service)
+}
+
 // VolumesNamed returns all copies of the volume with the given ID. The first result lists the
 // active copies. The second lists copies that were released or moved away but are still on their
 // node's disk.

@@ -61,7 +61,7 @@ func TestCopyOfAnEmptyVolumeNextToTheDataIsNoProtection(t *testing.T) {
 	if got := s.ProtectionOf(s.Stacks[0])[0]; got.Standby == nil || got.Backup == nil {
 		t.Fatalf("without stray data, the protection is %+v, want both copies", got)
 	}
-	s.Tasks["shop"][0].Status.Stray = swarm.StrayData{Path: "/var/lib/db", Only: true}
+	s.Tasks["shop"][0].Status.Stray = swarm.StrayData{Path: "/var/lib/db", Layer: true, Database: true, Only: true}
 	if got := s.ProtectionOf(s.Stacks[0])[0]; got.Newest != nil || got.Standby != nil || got.Backup != nil || len(s.strayDataProblems()) != 1 {
 		t.Errorf("got %+v and %+v, want no copy and one problem", got, s.strayDataProblems())
 	}

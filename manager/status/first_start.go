@@ -44,6 +44,7 @@ func (s Snapshot) startOverOption(r swarm.StackRecord, task swarm.Task) Option {
 	const fix = "Otherwise fix the cause, and start over"
 	content, _ := s.ContentOf(Target(r))
 	service, _ := content.Service(task.Service.Name())
+	service = service.Replica(task.Slot)
 	mount, dir := service.Task.StorageOf(task.Status.Incomplete).Mount, task.Status.Incomplete
 	switch {
 	case mount == nil || mount.Anonymous():

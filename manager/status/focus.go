@@ -55,7 +55,7 @@ func (s Snapshot) usedVolumes(r *swarm.StackRecord) (ids []swarm.VolumeID) {
 	}
 	for i := range content.Services {
 		service := &content.Services[i]
-		if ids = append(ids, ownership.Mounted(r.Name, service.Task)...); service.Backup != nil {
+		if ids = append(ids, ownership.MountedByReplicas(*r, *service)...); service.Backup != nil {
 			ids = append(ids, swarm.NewVolumeID(r.Name, service.Backup.Volume))
 		}
 	}

@@ -91,6 +91,9 @@ func (s Snapshot) volumeResource(stack swarm.StackName, mount swarm.Mount, servi
 	id := swarm.NewVolumeID(stack, mount.Source)
 	resource = Resource{ID: "volume:" + s.shown(id), Kind: "volume", Name: s.shown(id), Runtime: RuntimeUnknown}
 	volume := s.currentVolume(id)
+	if mount.Implicit != 0 && volume.Node == "" {
+		return Resource{}, false
+	}
 	resource.Detail = "on " + s.Hostname(volume.Node)
 	switch {
 	case volume.Node == "":

@@ -250,7 +250,7 @@ func (s Snapshot) mountsOf(record *swarm.StackRecord, task swarm.Task) []swarm.V
 	for _, revision := range revisions {
 		content, _ := s.contentWithSteps(revision)
 		if service, found := content.Service(task.Service.Name()); found && service.Spec == spec {
-			return ownership.Mounted(record.Name, s.withSwitchedMounts(record, service))
+			return ownership.Mounted(record.Name, s.withSwitchedMounts(record, service).WithImplicitVolumes(task.Implicit))
 		}
 	}
 	return nil
@@ -298,12 +298,14 @@ func (s Snapshot) pins(volume swarm.KeptVolume) []string {
 
 	var pinned []string
 	for _, service := range content.Services {
-		if !slices.Contains(ownership.Mounted(record.Name, s.withSwitchedMounts(&record, service)), volume.ID) {
+		spec := s.withSwitchedMounts(&record, service)
+		if !spec.MountsVolume(record.Name, volume.ID) {
 			continue
 		}
 		for _, task := range s.Tasks[record.Name] {
 			onNode := task.Node == volume.Node && task.Service.Name() == service.Name && task.Status.State.Live() && !task.ForRestore()
-			if name := swarm.SlotName(service.Name, task.Slot); onNode && !slices.Contains(pinned, name) {
+			mounts := onNode && slices.Contains(ownership.Mounted(record.Name, spec.WithImplicitVolumes(task.Implicit)), volume.ID)
+			if name := swarm.SlotName(service.Name, task.Slot); mounts && !slices.Contains(pinned, name) {
 				pinned = append(pinned, name)
 			}
 		}

@@ -37,6 +37,9 @@ func (ch *change) recordImplicitVolume(t swarm.Task, id swarm.VolumeID) {
 			"%s wrote to volume %s on %s while its replacement did so elsewhere; those files stay there, unused", t.ID, ch.shown(id), nameOf(node))})
 		return
 	}
+	if first, slot := id.SplitSlot(); slot > 1 && ch.view().VolumeName(first) != first { // its stack was renamed
+		ch.renameVolume(id, ch.view().VolumeName(first)+id[len(first):])
+	}
 	ch.writeVolume(ch.reconcileWithReport(swarm.KeptVolume{ID: id, Node: t.Node, Created: ch.now, Slots: swarm.NewSlotSet(t.Slot)}))
 	for _, other := range ch.view().Tasks(t.Service.Stack()) { // one that was placed meanwhile would run without the data
 		if other.Replica() == t.Replica() && other.Run == nil && other.Node != "" && other.Node != t.Node && other.Status.State.Live() {

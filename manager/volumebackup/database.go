@@ -50,7 +50,7 @@ const loginTimeout = 20 * time.Second
 func (job *restoreJob) database() swarm.DatabaseType {
 	service := job.service
 	otherVolume := func(m swarm.Mount) bool {
-		return m.Kind == swarm.MountVolume && m.Source != "" && !m.ReadOnly && !job.restores(&m)
+		return m.Named() && !m.ReadOnly && !job.restores(&m)
 	}
 	if slices.ContainsFunc(service.Task.Mounts, otherVolume) { // only the path tells which of them has the data
 		service.Task.Mounts, service.Image.Ports = slices.DeleteFunc(slices.Clone(service.Task.Mounts), otherVolume), nil

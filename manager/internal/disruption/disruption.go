@@ -66,7 +66,7 @@ func drainedHome(view *store.View, stack quorum.Stack, member swarm.Replica) str
 	if !found {
 		service, _ = stack.Healthy.Service(member.Service.Name())
 	}
-	for _, id := range ownership.Mounted(stack.Record.Name, service.Task) {
+	for _, id := range ownership.Mounted(stack.Record.Name, service.Replica(member.Slot).Task) {
 		for _, v := range view.CopiesOf(id) {
 			node, _ := view.Node(v.Node)
 			if v.Current() && v.Slots.Has(member.Slot) && node.Availability == swarm.NodeDrained && !view.HoldOn(v).Relocates() {
