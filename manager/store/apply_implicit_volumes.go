@@ -41,7 +41,7 @@ func (ch *change) recordImplicitVolume(t swarm.Task, id swarm.VolumeID) {
 		ch.renameVolume(id, ch.view().VolumeName(first)+id[len(first):])
 	}
 	ch.writeVolume(ch.reconcileWithReport(swarm.KeptVolume{ID: id, Node: t.Node, Created: ch.now, Slots: swarm.NewSlotSet(t.Slot)}))
-	for _, other := range ch.view().Tasks(t.Service.Stack()) { // one that was placed meanwhile would run without the data
+	for _, other := range values(ch.tasks.of(t.Service.Stack())) { // one that was placed meanwhile would run without the data
 		if other.Replica() == t.Replica() && other.Run == nil && other.Node != "" && other.Node != t.Node && other.Status.State.Live() {
 			ch.desire(swarm.Desire{Task: other.ID, Desired: swarm.DesiredStop, Excused: "its data is on " + nameOf(node)})
 		}
