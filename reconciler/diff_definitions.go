@@ -86,7 +86,7 @@ func (s *comparison) diffStack() []swarm.Step {
 
 	changes := slices.Concat(
 		diffDeclared("network", from.Networks, to.Networks, func(n swarm.Network) string { return n.Name }),
-		diffDeclared("volume", from.Volumes, to.Volumes, func(v swarm.Volume) string { return v.Name }),
+		diffDeclared("volume", declaredVolumes(from), declaredVolumes(to), func(v swarm.Volume) string { return v.Name }),
 	)
 	if from.Was != to.Was {
 		changes = append(changes, "x-gitswarm.was changed")
@@ -95,6 +95,10 @@ func (s *comparison) diffStack() []swarm.Step {
 		steps = append(steps, swarm.Step{Verb: swarm.Adjust, Stack: name, Why: reason})
 	}
 	return steps
+}
+
+func declaredVolumes(stack *swarm.Stack) []swarm.Volume {
+	return slices.DeleteFunc(slices.Clone(stack.Volumes), func(v swarm.Volume) bool { return v.Implicit })
 }
 
 // diffDeclared describes the networks or volumes that were added, removed or changed, sorted by
