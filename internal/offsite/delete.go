@@ -128,30 +128,35 @@ func (t *Target) deleteVersion(ctx context.Context, key, version string) error {
 	return err
 }
 
-// maxRefusals ends Purge. It goes oldest first, so the remaining objects would be refused too.
-const maxRefusals = 10
+const (
+	// maxRefusals ends Purge. It goes oldest first, so the remaining objects would be refused too.
+	maxRefusals = 10
+
+	// maxPurged bounds the memory of one Purge. A busy database's log has about 1,200 objects an hour.
+	maxPurged = 20_000
+)
 
 // Purge deletes the versions that Delete could only hide, as far as their locks have ended and the
 // access key may. It leaves alone whatever someone else has deleted.
 func (t *Target) Purge(ctx context.Context) error {
-	all, err := t.histories(ctx, "", true)
+	hidden, err := t.oldestHidden(ctx)
 	if err != nil {
 		return err
 	}
-	var keys []string
-	for key, versions := range all {
-		at, err := t.lastTombstone(ctx, key, versions)
+	refusals := 0
+	for _, object := range hidden {
+		all, err := t.histories(ctx, object.Key, false)
 		if err != nil {
 			return err
 		}
-		if at >= 0 && !slices.ContainsFunc(versions[at+1:], func(v version) bool { return !v.marker }) {
-			keys = append(keys, key)
+		versions := all[object.Key]
+		at, err := t.lastTombstone(ctx, object.Key, versions)
+		if err != nil {
+			return err
+		} else if at < 0 || slices.ContainsFunc(versions[at+1:], func(v version) bool { return !v.marker }) {
+			continue
 		}
-	}
-	slices.SortFunc(keys, func(a, b string) int { return all[a][0].modified.Compare(all[b][0].modified) })
-	refusals := 0
-	for _, key := range keys {
-		if err := t.deleteVersions(ctx, key, all[key]); err != nil && isTransient(err) {
+		if err := t.deleteVersions(ctx, object.Key, versions); err != nil && isTransient(err) {
 			return err
 		} else if err != nil {
 			refusals++
@@ -161,4 +166,26 @@ func (t *Target) Purge(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// oldestHidden returns up to maxPurged versions that have the size of a tombstone, oldest first.
+func (t *Target) oldestHidden(ctx context.Context) (hidden []Object, err error) {
+	if t.identity == nil {
+		return nil, nil
+	}
+	trim := func() {
+		slices.SortStableFunc(hidden, func(a, b Object) int { return a.Modified.Compare(b.Modified) })
+		hidden = hidden[:min(len(hidden), maxPurged)]
+	}
+	size := int64(len(t.tombstone("")))
+	_, err = t.listVersions(ctx, "", true, func() { hidden = nil }, func(key string, v version) {
+		if v.marker || v.size != size {
+			return
+		}
+		if hidden = append(hidden, Object{Key: key, Modified: v.modified}); len(hidden) == 2*maxPurged {
+			trim()
+		}
+	})
+	trim()
+	return hidden, err
 }

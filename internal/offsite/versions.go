@@ -45,39 +45,52 @@ func (v version) selector() string {
 type history []version
 
 // histories lists the versions of the keys that start with prefix. Unless it is recursive, it
-// includes directories, which have no versions. It returns nil if the provider has no versioning, or
-// the access key may not list versions.
+// includes directories, which have no versions. It returns nil if versions cannot be listed.
 func (t *Target) histories(ctx context.Context, prefix string, recursive bool) (found map[string]history, err error) {
-	if t.noVersions.Load() {
-		return nil, nil
-	}
-	options := minio.ListObjectsOptions{Prefix: t.object(prefix), Recursive: recursive, WithVersions: true}
-	err = t.request(ctx, "list versions of", prefix, func() error {
-		found = make(map[string]history)
-		for info := range t.client.ListObjectsIter(ctx, t.bucket(), options) {
-			if info.Err != nil && isOutage(info.Err) {
-				return info.Err
-			} else if info.Err != nil {
-				found = nil
-				break
-			}
-			key := strings.TrimPrefix(info.Key, t.object(""))
-			if strings.HasSuffix(key, "/") {
-				found[key] = nil
-				continue
-			}
-			found[key] = append(found[key], version{info.VersionID, info.ETag, info.Size, info.LastModified, info.IsLatest, info.IsDeleteMarker})
+	listed, err := t.listVersions(ctx, prefix, recursive, func() { found = make(map[string]history) }, func(key string, v version) {
+		if strings.HasSuffix(key, "/") {
+			found[key] = nil
+		} else {
+			found[key] = append(found[key], v)
 		}
-		return ctx.Err() // the iterator ends silently when ctx is done
 	})
-	if err != nil {
+	if !listed {
 		return nil, err
 	}
-	t.noVersions.Store(found == nil)
 	for _, versions := range found {
 		slices.Reverse(versions)
 	}
 	return found, nil
+}
+
+// listVersions visits the versions of the keys that start with prefix, newest first, and calls begin before each
+// attempt. It returns false if the provider has no versioning, or the access key may not list versions.
+func (t *Target) listVersions(ctx context.Context, prefix string, recursive bool, begin func(), visit func(string, version),
+) (listed bool, err error) {
+	if t.noVersions.Load() {
+		return false, nil
+	}
+	options := minio.ListObjectsOptions{Prefix: t.object(prefix), Recursive: recursive, WithVersions: true}
+	err = t.request(ctx, "list versions of", prefix, func() error {
+		begin()
+		listed = true
+		for info := range t.client.ListObjectsIter(ctx, t.bucket(), options) {
+			if info.Err != nil && isOutage(info.Err) {
+				return info.Err
+			} else if info.Err != nil {
+				listed = false
+				break
+			}
+			visit(strings.TrimPrefix(info.Key, t.object("")),
+				version{info.VersionID, info.ETag, info.Size, info.LastModified, info.IsLatest, info.IsDeleteMarker})
+		}
+		return ctx.Err() // the iterator ends silently when ctx is done
+	})
+	if err != nil {
+		return false, err
+	}
+	t.noVersions.Store(!listed)
+	return listed, nil
 }
 
 // isOutage tells a failed listing of versions from a refused one. A provider without versioning may
