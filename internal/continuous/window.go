@@ -13,6 +13,9 @@ import (
 // Level is the first data level that stores a Window.
 const Level = swarm.ChangeLevel
 
+// Slot is the name of the replication slot that retains the log until it is uploaded.
+const Slot = "gitswarm_backup"
+
 // An LSN is a position in PostgreSQL's write-ahead log, in bytes.
 type LSN uint64
 

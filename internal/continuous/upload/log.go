@@ -23,8 +23,9 @@ import (
 const (
 	reportTicks  = 2
 	uploadTicks  = 3
+	limitTicks   = 10
 	idleTicks    = 60
-	warningTicks = 600
+	warningTicks = 600 // at most; see warn
 )
 
 const (
@@ -42,7 +43,8 @@ const (
 	errOtherLog    = gapError("the server's log differs from the uploaded one, as it does after a return to older files")
 	errLogDeleted  = gapError("the newest part of the uploaded log is missing from the backup target")
 	errSlotLost    = gapError("the server has discarded log that was not uploaded yet: " +
-		"its replication slot was dropped, or fell behind by more than max_slot_wal_keep_size")
+		"replication slot " + continuous.Slot + " was dropped, or fell behind by more than a quarter of the " +
+		"free disk space or max_slot_wal_keep_size")
 )
 
 // logUpload is the state of one call of Log.
@@ -66,11 +68,17 @@ func (u Uploader) Log(ctx context.Context, report func(continuous.Progress) erro
 	defer session.close()
 	u.Tick = cmp.Or(u.Tick, time.Second)
 	l := &logUpload{Uploader: u, session: session, progress: continuous.Progress{Warning: u.Window.Warning}}
-	if err = l.prepare(); err == nil {
+	if err := session.require(slotRequirements...); err != nil {
+		return err
+	}
+	if err = l.prepare(ctx); err == nil {
+		group.Go(func() error { return l.protectDisk(ctx) })
 		group.Go(func() error { return l.watch(ctx, report) })
 		group.Go(func() error { return l.upload(ctx) })
 		group.Go(func() error { return l.warn(ctx) })
 		err = group.Wait()
+	} else if _, unsupported := errors.AsType[unsupportedError](err); unsupported { // nothing would advance the slot
+		return errors.Join(err, session.query(nil, dropSlot))
 	}
 	if gap, ok := errors.AsType[gapError](err); ok {
 		l.progress.Gap, l.progress.Problem = true, gap.Error()
@@ -80,9 +88,18 @@ func (u Uploader) Log(ctx context.Context, report func(continuous.Progress) erro
 }
 
 // prepare makes the server retain its log for the window.
-func (l *logUpload) prepare() (err error) {
+func (l *logUpload) prepare(ctx context.Context) (err error) {
 	if l.progress.Server, err = l.session.identify(); err != nil {
 		return err
+	}
+	isNew := l.Window.Server == continuous.Server{}
+	if isNew { // log without a base backup restores nothing, so such a server is left as it is
+		if err := l.session.require(baseRequirement, sendersRequirement); err != nil {
+			return err
+		}
+		if err := l.Run(ctx, checkReplication, nil, io.Discard); err != nil {
+			return err
+		}
 	}
 	if err := l.session.limitSlots(); err != nil {
 		return err
@@ -90,17 +107,37 @@ func (l *logUpload) prepare() (err error) {
 	if err := l.session.takeOver(); err != nil {
 		return fmt.Errorf("open a replication connection: %w", err)
 	}
+	if isNew {
+		l.Window.Server = l.progress.Server
+		if err := l.session.createSlot(); err != nil {
+			return err
+		}
+	} else if l.Window.Server != l.progress.Server {
+		return errOtherServer
+	}
 	if err := l.sample(); err != nil {
 		return err
 	}
-	switch l.Window.Server {
-	case l.progress.Server:
-		return nil
-	case continuous.Server{}:
-		l.Window.Server = l.progress.Server
-		return l.session.createSlot()
+	return l.startGuard(ctx)
+}
+
+// protectDisk keeps the slot's limit current and its guard running. It never waits for the target.
+func (l *logUpload) protectDisk(ctx context.Context) error {
+	for {
+		if err := sleep.For(ctx, limitTicks*l.Tick); err != nil {
+			return err
+		}
+		if err := l.session.limitSlots(); err != nil {
+			return err
+		}
+		lacks, err := l.session.lacksGuard()
+		if lacks {
+			err = l.startGuard(ctx)
+		}
+		if err != nil {
+			return err
+		}
 	}
-	return errOtherServer
 }
 
 func (l *logUpload) locked(do func()) {
@@ -114,8 +151,8 @@ func (l *logUpload) sample() error {
 	now, err := l.session.sample()
 	if err != nil {
 		return err
-	} else if !now.Limited {
-		return errors.New("max_slot_wal_keep_size was reset; the next attempt sets it again")
+	} else if now.Retained == 0 {
+		return errSlotLost
 	}
 	l.mu.Lock()
 	mark := now.mark(l.progress.Server)
@@ -314,20 +351,21 @@ func (l *logUpload) newestChunks(ctx context.Context) (chunks []archive.Chunk, e
 	return chunks, nil
 }
 
-const listUnlogged = psql + ` -c 'SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate ORDER BY 1' |
+const listUnlogged = psql + ` -c 'SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate AND datconnlimit <> -2 ORDER BY 1' |
 	while IFS= read -r name; do
 		PGDATABASE=$name ` + psql + ` -c "SELECT format('%I.%s', current_database(), oid::regclass) FROM pg_class
 			WHERE relpersistence = 'u' AND relkind = 'r' ORDER BY 1 LIMIT 6" || exit
 	done`
 
-// warn keeps the warning about unlogged tables current. If they cannot be listed, it stays as it is.
+// warn keeps the warning about unlogged tables current. If they cannot be listed, it stays as it is. It looks
+// more often at first, because migrations usually follow the start of a database.
 func (l *logUpload) warn(ctx context.Context) error {
-	for {
+	for ticks := time.Duration(limitTicks); ; ticks = min(2*ticks, warningTicks) {
 		var output strings.Builder
 		if l.Run(ctx, listUnlogged, nil, &output) == nil {
 			l.locked(func() { l.progress.Warning = unloggedWarning(output.String()) })
 		}
-		if err := sleep.For(ctx, warningTicks*l.Tick); err != nil {
+		if err := sleep.For(ctx, ticks*l.Tick); err != nil {
 			return err
 		}
 	}

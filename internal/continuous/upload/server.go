@@ -1,35 +1,50 @@
 package upload
 
 import (
-	"errors"
-	"fmt"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/continuous"
 )
 
-// requirements are conditions in SQL. Each may rely on the ones before it.
-var requirements = []struct{ condition, otherwise string }{
-	{`current_setting('server_version_num')::int >= 130000`,
-		"continuous backups need PostgreSQL 13 or later; upgrade the image"},
-	{`current_setting('is_superuser')::bool`,
-		"continuous backups need a superuser; set POSTGRES_USER and POSTGRES_PASSWORD to one"},
-	{`pg_stat_file('patroni.dynamic.json', true) IS NULL`,
-		"continuous backups do not support Patroni, which drops their replication slot; remove continuous: and use dumps"},
-	{`NOT pg_is_in_recovery()`,
-		"the server is a standby; move continuous: to the primary's service"},
-	{`current_setting('wal_level') <> 'minimal'`,
-		"with wal_level=minimal, the log cannot restore the database; set wal_level=replica"},
-	{`current_setting('max_wal_senders')::int >= 2 AND current_setting('max_replication_slots')::int >= 1`,
-		"continuous backups need two WAL senders and a replication slot; raise max_wal_senders and max_replication_slots"},
-}
+// A requirement is a condition in SQL, and the error if it is false.
+type requirement struct{ condition, otherwise string }
+
+// An unsupportedError says why a server cannot have continuous backups.
+type unsupportedError string
+
+func (e unsupportedError) Error() string { return string(e) }
+
+// Each requirement may rely on the ones before it.
+var (
+	slotRequirements = []requirement{
+		{`current_setting('server_version_num')::int >= 130000`,
+			"continuous backups need PostgreSQL 13 or later; upgrade the image"},
+		{`current_setting('is_superuser')::bool`,
+			"continuous backups need a superuser; set POSTGRES_USER and POSTGRES_PASSWORD to one"},
+	}
+	logRequirements = []requirement{
+		{`pg_stat_file('patroni.dynamic.json', true) IS NULL`,
+			"continuous backups do not support Patroni, which drops their replication slot; set continuous: false"},
+		{`NOT pg_is_in_recovery()`,
+			"the server is a standby, and only a primary has continuous backups; set continuous: false"},
+		{`current_setting('wal_level') <> 'minimal'`,
+			"with wal_level=minimal, the log cannot restore the database; set wal_level=replica"},
+		{`current_setting('max_wal_senders')::int >= 3 AND current_setting('max_replication_slots')::int >= 1`,
+			"continuous backups need three WAL senders and a replication slot; raise max_wal_senders and max_replication_slots"},
+	}
+	baseRequirement = requirement{`(SELECT count(*) <= 2 FROM pg_tablespace)`,
+		"continuous backups do not support additional tablespaces; move their tables to pg_default and drop them"}
+
+	// A standby must be able to reconnect while a base backup runs.
+	sendersRequirement = requirement{`(SELECT count(*) + 3 <= current_setting('max_wal_senders')::int
+		FROM pg_stat_replication WHERE application_name NOT LIKE 'gitswarm-%')`,
+		"continuous backups need three WAL senders besides those in use; raise max_wal_senders"}
+)
 
 // identify describes the server, or says why it cannot have continuous backups.
 func (s *session) identify() (server continuous.Server, err error) {
-	for _, r := range requirements {
-		if err := s.require(r.condition, r.otherwise); err != nil {
-			return server, err
-		}
+	if err := s.require(logRequirements...); err != nil {
+		return server, err
 	}
 	err = s.query(&server, `SELECT json_build_object('System', system_identifier::text,
 		'Major', (current_setting('server_version_num')::int / 10000)::text,
@@ -38,12 +53,16 @@ func (s *session) identify() (server continuous.Server, err error) {
 	return server, err
 }
 
-func (s *session) require(condition, otherwise string) error {
-	var met bool
-	if err := s.query(&met, "SELECT to_json("+condition+")"); err != nil || met {
-		return err
+func (s *session) require(requirements ...requirement) error {
+	for _, r := range requirements {
+		var met bool
+		if err := s.query(&met, "SELECT to_json("+r.condition+")"); err != nil {
+			return err
+		} else if !met {
+			return unsupportedError(r.otherwise)
+		}
 	}
-	return errors.New(otherwise)
+	return nil
 }
 
 // A sample is the state of the log at one moment.
@@ -52,7 +71,6 @@ type sample struct {
 	Inserted continuous.LSN
 	Flushed  continuous.LSN // the files in pg_wal are final up to here
 	Retained continuous.LSN // by the slot, from the start of this position's segment; 0 if it is missing or lost
-	Limited  bool           // max_slot_wal_keep_size is set
 	PageSize int64
 }
 
@@ -60,7 +78,7 @@ type sample struct {
 func (s *session) sample() (now sample, err error) {
 	err = s.query(&now, `SELECT json_build_object('Millis', floor(extract(epoch FROM clock_timestamp()) * 1000)::bigint,
 		'Inserted', pg_current_wal_insert_lsn() - '0/0', 'Flushed', pg_current_wal_flush_lsn() - '0/0',
-		'Retained', (SELECT restart_lsn - '0/0' `+fromUsableSlot+`), 'Limited', `+isLimited+`,
+		'Retained', (SELECT restart_lsn - '0/0' `+fromUsableSlot+`),
 		'PageSize', current_setting('wal_block_size')::int)`)
 	return now, err
 }
@@ -83,60 +101,13 @@ func (s *session) flush() error {
 	return s.query(nil, `SELECT pg_logical_emit_message(true, 'gitswarm', ''::text)`)
 }
 
-// The slot's name and gitswarm.slot_limit are stored with the data, and dbdump.EndContinuous removes them.
-const (
-	slot           = `'gitswarm_backup'`
-	fromSlot       = `FROM pg_replication_slots WHERE slot_name = ` + slot
-	fromUsableSlot = fromSlot + ` AND wal_status <> 'lost'`
-	dropSlot       = `SELECT pg_drop_replication_slot(slot_name) ` + fromSlot
-	isLimited      = `current_setting('max_slot_wal_keep_size') <> '-1'`
-)
-
-// setLimit lets slots retain a quarter of the space that is available to them, unless the user has set a limit.
-// gitswarm.slot_limit repeats the value, which tells the two apart. Before version 17, ALTER SYSTEM accepts
-// only a name that the session knows.
-const setLimit = `SELECT 'SET gitswarm.slot_limit = ' || mb, 'ALTER SYSTEM SET gitswarm.slot_limit = ' || mb,
-		'ALTER SYSTEM SET max_slot_wal_keep_size = ' || mb, 'SELECT pg_reload_conf()'
-	FROM pg_settings, (SELECT greatest(64, (nullif(:'free', '')::bigint * 1024 + coalesce(
-		(SELECT pg_current_wal_lsn() - restart_lsn ` + fromUsableSlot + `), 0)) / 4 / 1048576)::int AS mb) AS space
-	WHERE name = 'max_slot_wal_keep_size' AND setting IN ('-1', current_setting('gitswarm.slot_limit', true))
-		AND source <> 'command line' AND current_setting('allow_alter_system', true) IS DISTINCT FROM 'off' \gexec`
-
-var errUnlimited = errors.New("max_slot_wal_keep_size is unlimited and cannot be changed, so an outage of the " +
-	"backup target could fill the disk; add -c max_slot_wal_keep_size=10GB or another size to the service's command")
-
-// limitSlots makes sure that the slot cannot fill the disk, and otherwise drops it.
-func (s *session) limitSlots() error {
-	if err := s.query(nil, setLimit); err != nil {
-		return fmt.Errorf("set max_slot_wal_keep_size: %w", err)
-	}
-	for range 50 { // a reload is asynchronous, and does nothing if a configuration file is invalid
-		if now, err := s.sample(); err != nil || now.Limited {
-			return err
-		}
-		if err := s.query(nil, `SELECT pg_sleep(0.05)`); err != nil {
-			return err
-		}
-	}
-	return errors.Join(errUnlimited, s.query(nil, dropSlot))
-}
-
 // takeOver ends the session of an earlier call, and reconnects as a WAL sender that never streams. Unlike an
 // ordinary session, it does not hold up a smart shutdown.
-func (s *session) takeOver() error {
-	return s.query(nil, `SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'gitswarm-log';
-		\connect "replication=database application_name=gitswarm-log"
-		`+sessionSettings)
-}
+func (s *session) takeOver() error { return s.query(nil, reconnectAs("gitswarm-log")) }
 
-// createSlot replaces the slot with one that retains the log from the current segment on.
-func (s *session) createSlot() error {
-	return s.query(nil, dropSlot+`; SELECT pg_create_physical_replication_slot(`+slot+`, true);
-		SELECT pg_replication_slot_advance(`+slot+`, pg_current_wal_flush_lsn())`)
-}
-
-// advanceSlot releases the segments before the one that contains a position.
-func (s *session) advanceSlot(to continuous.LSN) error {
-	const request = `SELECT pg_replication_slot_advance(slot_name, greatest(restart_lsn, '%s')) ` + fromUsableSlot
-	return s.query(nil, fmt.Sprintf(request, to))
+// reconnectAs returns the psql commands that end the session with an application name, and take its place.
+func reconnectAs(name string) string {
+	return `SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = '` + name + `';
+		\connect "replication=database application_name=` + name + `"
+		` + sessionSettings
 }

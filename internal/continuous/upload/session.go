@@ -14,11 +14,15 @@ import (
 
 const psql = "psql --no-psqlrc --no-password --quiet --no-align --tuples-only --set ON_ERROR_STOP=1"
 
-// sessionSettings override the user's defaults. Above all, a commit must not wait for a standby.
+// sessionSettings override the user's defaults. Above all, a commit must not wait for a standby. The
+// statements stay out of the user's logs and statistics.
 const sessionSettings = `SELECT pg_catalog.set_config(name, value, false) FROM pg_catalog.pg_settings JOIN (VALUES
 	('search_path', 'pg_catalog'), ('synchronous_commit', 'local'), ('default_transaction_read_only', 'off'),
 	('statement_timeout', '0'), ('idle_session_timeout', '0'), ('client_min_messages', 'error'),
-	('log_statement', 'none'), ('log_min_duration_statement', '-1')) AS wanted (name, value) USING (name)
+	('transaction_timeout', '0'), ('client_connection_check_interval', '0'),
+	('log_statement', 'none'), ('log_min_duration_statement', '-1'), ('log_duration', 'off'), ('pgaudit.log', 'none'),
+	('auto_explain.log_min_duration', '-1'), ('pg_stat_statements.track', 'none'), ('pg_stat_monitor.pgsm_track', 'none')
+	) AS wanted (name, value) USING (name)
 	WHERE context = 'user' OR pg_catalog.current_setting('is_superuser')::bool`
 
 // A session is a psql process. Any error ends it. It is safe for concurrent use.
@@ -29,16 +33,15 @@ type session struct {
 	close  func() // ends the process and waits for it
 }
 
-// connect starts a session. Its variable "free" is the free space of the log's file system, in KiB.
+// connect starts a session.
 func (u Uploader) connect(ctx context.Context) (*session, error) {
-	const script = `exec ` + psql + ` --set free="$(df -Pk "$PGDATA/pg_wal/" | awk 'NR == 2 { print $4 }')"`
 	ctx, cancel := context.WithCancel(ctx)
 	stdin, input := io.Pipe()
 	output, stdout := io.Pipe()
 	context.AfterFunc(ctx, func() { output.CloseWithError(ctx.Err()) }) // the process may be blocked in a write
 	var running sync.WaitGroup
 	running.Go(func() {
-		err := cmp.Or(u.Run(ctx, script, stdin, stdout), io.ErrUnexpectedEOF)
+		err := cmp.Or(u.Run(ctx, "exec "+psql, stdin, stdout), io.ErrUnexpectedEOF)
 		stdout.CloseWithError(err)
 		stdin.Close()
 	})

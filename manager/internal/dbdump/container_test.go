@@ -31,7 +31,7 @@ mount -t proc proc /proc
 mount -t tmpfs tmpfs /run
 mkdir /run/db /run/programs /run/busybox
 [ ! -d /etc/mysql ] || mount -t tmpfs tmpfs /etc/mysql
-mount --bind "$1" /mnt
+mount --rbind "$1" /mnt
 mount --bind "$2" /run/programs
 mount -t tmpfs tmpfs /dev/shm
 entrypoint=/run/$3/scripts/server/entrypoint.sh

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -49,6 +50,10 @@ func TestContinuousBackups(t *testing.T) {
 				{"an idle database uploads little", uploadsLittleWhenIdle},
 				{"unlogged tables get a warning", warnsOfUnloggedTables},
 				{"the limit is set and removed", limitsSlot},
+				{"the limit follows the free space, and spares other slots", followsFreeSpace},
+				{"without an upload, the slot is dropped before it fills the disk", guardsDisk},
+				{"a base backup does not wait for the server's archive", ignoresArchive},
+				{"uploads add no statement statistics", addsNoStatistics},
 				{"unsupported setups get advice", refusesSetups},
 			} {
 				t.Run(test.name, func(t *testing.T) {
@@ -61,7 +66,12 @@ func TestContinuousBackups(t *testing.T) {
 					window := continuous.Window{Volume: "shop/data", ID: fmt.Sprint("window-", time.Now().UnixNano())}
 					x.Uploader = upload.Uploader{Run: x.runScript, Target: target, Window: window, Tick: 50 * time.Millisecond}
 					x.awaitServer()
-					defer x.stopLog()
+					defer func() {
+						x.stopLog()
+						for _, undo := range slices.Backward(x.undo) {
+							undo()
+						}
+					}()
 					test.run(x)
 				})
 			}
@@ -74,6 +84,7 @@ type capture struct {
 	*container
 	upload.Uploader
 	bucket *seaweed.Server
+	undo   []func() // run after the upload has ended
 
 	reports chan continuous.Progress // closed when the call has ended
 	cancel  context.CancelFunc
@@ -455,6 +466,7 @@ func limitsSlot(x *capture) {
 		x.stopLog()
 		_, err := x.exec(nil, dbdump.EndContinuous()...)
 		must(x.t, err)
+		x.awaitTrue("SELECT count(*) = 0 FROM pg_stat_activity WHERE application_name LIKE 'gitswarm-%'")
 		const left = `SELECT count(*) FROM pg_replication_slots; SELECT setting FROM pg_file_settings WHERE name = 'max_slot_wal_keep_size'`
 		if got := x.sql(left); got != want {
 			x.t.Errorf("slots and limit are %q, want %q", got, want)
@@ -476,7 +488,7 @@ func limitsSlot(x *capture) {
 	end("0")
 	end("0")
 	x.callLog()
-	x.expectGap("slot was dropped")
+	x.expectGap("gitswarm_backup was dropped")
 
 	x.sql("ALTER SYSTEM SET max_slot_wal_keep_size = 777; SELECT pg_reload_conf()")
 	defer x.sql("ALTER SYSTEM RESET max_slot_wal_keep_size; SELECT pg_reload_conf()")
@@ -486,6 +498,106 @@ func limitsSlot(x *capture) {
 	x.Window.ID += "-2"
 	x.startLog()
 	end("0\n777")
+}
+
+// restartWith restarts the server with more options, until the end of the test.
+func (x *capture) restartWith(options ...string) {
+	restart := func(command []string) {
+		x.stopServer(syscall.SIGINT)
+		x.command = command
+		x.startServer()
+	}
+	before := x.command
+	restart(slices.Concat(before, options))
+	x.undo = append(x.undo, func() { restart(before) })
+}
+
+// useSmallDisk moves the log to a file system of 600 MB until the end of the test. It returns a function that
+// leaves only some of that free.
+func (x *capture) useSmallDisk() (leave func(mb int)) {
+	x.stopServer(syscall.SIGINT)
+	x.onVolume(nil, "mkdir small; mount -t tmpfs -o size=600m tmpfs small; mv data/pg_wal small; ln -s ../small/pg_wal data")
+	x.startServer()
+	x.undo = append(x.undo, func() {
+		x.stopServer(syscall.SIGINT)
+		x.onVolume(nil, "rm data/pg_wal; mv small/pg_wal data; umount small; rmdir small")
+		x.startServer()
+	})
+	return func(mb int) {
+		x.onVolume(nil, fmt.Sprintf(`rm -f small/other; fallocate -l $(($(df -Pm small | awk 'NR == 2 { print $4 }') - %d))M small/other`, mb))
+	}
+}
+
+func (x *capture) awaitTrue(query string) {
+	x.t.Helper()
+	for deadline := time.Now().Add(2 * time.Minute); x.sql(query) != "t"; time.Sleep(50 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			x.t.Fatalf("still false: %s", query)
+		}
+	}
+}
+
+func followsFreeSpace(x *capture) {
+	const limit = "SELECT setting::int BETWEEN %d AND %d FROM pg_settings WHERE name = 'max_slot_wal_keep_size'"
+	leave := x.useSmallDisk()
+	leave(480)
+	x.startLog()
+	x.awaitTrue(fmt.Sprintf(limit, 100, 140))
+	defer x.bucket.Pause()()
+	leave(280)
+	x.awaitTrue(fmt.Sprintf(limit, 64, 85))
+	x.sql("SELECT pg_create_physical_replication_slot('standby')")
+	defer x.sql("SELECT pg_drop_replication_slot('standby')")
+	x.awaitTrue(fmt.Sprintf(limit, 220, 290))
+}
+
+// The limit is that of a disk with far more room.
+func guardsDisk(x *capture) {
+	leave := x.useSmallDisk()
+	x.startLog()
+	const fromGuard = " FROM pg_stat_activity WHERE application_name = 'gitswarm-slot-guard'"
+	killed := x.sql("SELECT pid" + fromGuard)
+	x.sql("SELECT pg_terminate_backend(" + killed + ")")
+	x.awaitTrue("SELECT pid <> " + killed + fromGuard)
+	x.startLog()
+	x.awaitUpload()
+	x.stopLog()
+	x.sql(strings.Repeat(newSegment, 3))
+	// The guard has seen those segments after two more transactions.
+	const ofGuard = " FROM pg_locks WHERE pid = (SELECT pid" + fromGuard + ") LIMIT 1"
+	for range 2 {
+		x.awaitTrue("SELECT virtualtransaction <> '" + x.sql("SELECT virtualtransaction"+ofGuard) + "'" + ofGuard)
+	}
+	x.awaitTrue("SELECT count(*) = 1 FROM pg_replication_slots")
+	leave(60)
+	x.awaitTrue("SELECT count(*) = 0 FROM pg_replication_slots")
+	x.awaitTrue("SELECT count(*) = 0" + fromGuard)
+	x.sql(strings.Repeat(newSegment, 8)) // more than is free
+	x.callLog()
+	x.expectGap(continuous.Slot)
+}
+
+func ignoresArchive(x *capture) {
+	x.restartWith("-c", "archive_mode=on", "-c", "archive_command=false")
+	x.startLog()
+	must(x.t, x.takeBase())
+	if bytes.Contains(x.download(archive.BaseKey(x.Window, "base")), []byte("pg_wal/"+x.Window.Server.Segment(x.Window.Bases[0].Start)+"\x00\x00")) {
+		x.t.Error("the base backup contains log")
+	}
+	x.sql(insertRows)
+	x.expectRecovery()
+}
+
+func addsNoStatistics(x *capture) {
+	x.restartWith("-c", "shared_preload_libraries=pg_stat_statements")
+	x.sql("CREATE EXTENSION pg_stat_statements")
+	defer x.sql("DROP EXTENSION pg_stat_statements")
+	x.startLog()
+	x.sql(insertRows)
+	x.awaitUpload()
+	if got := x.sql("SELECT query FROM pg_stat_statements WHERE query ~ 'pg_read_binary_file|slot_advance'"); got != "" {
+		x.t.Errorf("pg_stat_statements has %s", got)
+	}
 }
 
 func refusesSetups(x *capture) {
@@ -515,9 +627,12 @@ func refusesSetups(x *capture) {
 		x.startServer()
 		if setup.advice == "" {
 			expect(x.takeBase(), "to pg_hba.conf")
-			continue
+			x.Window.Server, setup.advice = continuous.Server{}, "to pg_hba.conf"
 		}
 		x.callLog()
 		expect(x.awaitEnd(), setup.advice)
+		if slots := x.sql("SELECT slot_name FROM pg_replication_slots"); slots != "" {
+			x.t.Errorf("after %q, the server has slot %s", setup.advice, slots)
+		}
 	}
 }

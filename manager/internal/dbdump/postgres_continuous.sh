@@ -10,7 +10,7 @@ run_logged_in() {
 end_continuous() {
 	connect
 	sql --output /dev/null <<'SQL'
-SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'gitswarm-log';
+SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name IN ('gitswarm-log', 'gitswarm-slot-guard', 'gitswarm-base');
 SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = 'gitswarm_backup';
 SELECT 'ALTER SYSTEM RESET max_slot_wal_keep_size', 'ALTER SYSTEM RESET gitswarm.slot_limit', 'SELECT pg_reload_conf()'
 	FROM pg_settings WHERE name = 'max_slot_wal_keep_size' AND setting = current_setting('gitswarm.slot_limit', true) \gexec
