@@ -19,6 +19,10 @@ func init() {
 	} {
 		problemScenarios[code] = problemScenario{func(c *problemCluster) { backUpContinuously(c); change(c.Windows) }, backUpContinuously}
 	}
+	problemScenarios["backup-partial"] = problemScenario{func(c *problemCluster) {
+		backUpContinuously(c)
+		c.Backups[0].Warning = "the dump omits database audit"
+	}, backUpContinuously}
 }
 
 // backUpContinuously adds a recovery window that has ended, and an open one that is up to date.

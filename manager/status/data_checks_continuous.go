@@ -48,6 +48,11 @@ var (
 		Meaning: "An object of a recovery window is missing or corrupt, so some of its moments cannot be restored.",
 		Remedy:  "Check the bucket's lifecycle rules. A new window starts by itself; delete the damaged one with `gitswarm backup rm`.",
 	})
+	codeBackupPartial = define(Definition{
+		Code: "backup-partial", Kind: "WARN", Severity: Info,
+		Meaning: "A database's newest dump leaves something out, or may be inconsistent.",
+		Remedy:  "Make the change that the message names. The warning ends with the next backup.",
+	})
 	codeContinuousPartial = define(Definition{
 		Code: "continuous-partial", Kind: "WARN", Severity: Info,
 		Meaning: "A database has data that its continuous backup does not contain, such as unlogged tables.",
@@ -72,14 +77,14 @@ func (p *protected) checkContinuous(service swarm.Service) DataCheck {
 		failed.Text, failed.action = "is not backed up continuously: it has no backup target that can be written to", addTarget
 		return failed
 	case open.Problem != "":
-		failed.Text, failed.Cause = "is not backed up continuously ("+p.describeRestorable()+")", open.Problem
+		failed.Text, failed.Cause = "is not backed up continuously ("+p.describeRestorable()+")"+describeSlot(open), open.Problem
 		return failed
 	case !runs:
 		return DataCheck{}
 	case usable && open.DatabaseTime(p.Now).Sub(until) <= maxUploadLag:
 		return passed
 	case usable && p.Now.Sub(since) > maxUploadLag:
-		behind.Text = "its continuous backup is behind (" + p.describeRestorable() + ")"
+		behind.Text = "its continuous backup is behind (" + p.describeRestorable() + ")" + describeSlot(open)
 		return behind
 	case usable:
 		return DataCheck{}
@@ -91,6 +96,14 @@ func (p *protected) checkContinuous(service swarm.Service) DataCheck {
 	}
 	behind.Text = fmt.Sprintf("its continuous backup has had no base backup for %s (%s)", Ago(waiting), p.describeRestorable())
 	return behind
+}
+
+// describeSlot says where the log of a window waits, if its server has answered.
+func describeSlot(w continuous.Window) string {
+	if w.Server.System == "" {
+		return ""
+	}
+	return "; replication slot " + continuous.Slot + " retains its log, in up to a quarter of the free disk space"
 }
 
 // canUpload reports whether a policy has a backup target that the cluster may write to.
@@ -163,8 +176,9 @@ func (p *protected) checkWindowDrill() DataCheck {
 	}
 }
 
-// windowWarnings reports what continuous backups leave out. That may be deliberate, so it is no failing check.
+// windowWarnings reports what continuous backups and dumps leave out. That may be deliberate, so it is no failing check.
 func (s Snapshot) windowWarnings() (found []Problem) {
+	found = s.dumpWarnings()
 	for _, w := range s.Windows {
 		isExamined := func(r swarm.StackRecord) bool { return r.Name == s.owner(w.Volume) }
 		if w.Warning != "" && w.Ending == continuous.Open && slices.ContainsFunc(s.examined(), isExamined) {
@@ -172,6 +186,25 @@ func (s Snapshot) windowWarnings() (found []Problem) {
 				Code: codeContinuousPartial, Stack: s.owner(w.Volume), Subject: s.shown(w.Volume),
 				Text: "its continuous backup is incomplete: " + w.Warning, Action: inspectVolume(s.shown(w.Volume)),
 			})
+		}
+	}
+	return found
+}
+
+// dumpWarnings reports what the newest backup of a volume that is still backed up leaves out.
+func (s Snapshot) dumpWarnings() (found []Problem) {
+	if !slices.ContainsFunc(s.Backups, func(b swarm.Backup) bool { return b.Warning != "" }) {
+		return nil
+	}
+	for _, r := range s.examined() {
+		for _, p := range s.protectedVolumes(r) {
+			newest, _ := completed(p.list()).Newest()
+			if warning := newest.Backup.Warning; warning != "" && len(p.backedUpBy) > 0 && r.Preview == nil {
+				found = append(found, Problem{
+					Code: codeBackupPartial, Stack: r.Name, Subject: s.shown(p.id),
+					Text: "its backup is incomplete: " + warning, Action: action(viewVolume, "backup ls", s.shown(p.id)),
+				})
+			}
 		}
 	}
 	return found

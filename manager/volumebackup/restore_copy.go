@@ -196,6 +196,7 @@ func failsOver(view *store.View, request control.RestoreRequest, job restoreJob)
 // readFrom makes a job from newJob read a copy of any kind. Only a window needs the point.
 func (t *term) readFrom(view *store.View, job *restoreJob, from copies.Copy, point control.Point) error {
 	if job.from = from; from.Kind == copies.Backup {
+		job.Staging.Warning = from.Backup.Warning
 		return nil
 	}
 	if from.Kind == copies.Window {

@@ -128,7 +128,7 @@ func (job *restoreJob) readWindow(point control.Point) error {
 			job.from.Describe(), w.Server.Major, job.Service, major)
 	}
 	job.Backup, job.Staging.Window, job.Staging.At = "", w.ID, at
-	job.from.Taken, job.backup.Size = at, base.Size
+	job.from.Taken, job.backup.Size, job.Staging.Warning = at, base.Size, w.Warning
 	return nil
 }
 
@@ -162,7 +162,7 @@ func (t *term) recoverWindow(ctx context.Context, job *restoreJob) error {
 		if isTest := job.Staging.Drill && !job.Staging.Open; !damage.Base || !older || isTest {
 			return fmt.Errorf("%w; %s", err, offerOtherTimes(damage))
 		}
-		job.Staging.Warning = damage.Damage + ", so the recovery began with an older base backup"
+		job.Staging.Warning = strings.TrimSpace(w.Warning + "\n" + damage.Damage + ", so the recovery began with an older base backup")
 	}
 }
 

@@ -68,9 +68,9 @@ func Resolve(policy swarm.BackupPolicy) swarm.BackupPolicy {
 func Connect(kind swarm.DatabaseType) []string { return command(kind, "connect") }
 
 // Check returns a command that prints, on one line, what a dump of the server leaves out. It
-// returns nil if the type has no such check.
+// returns nil without a type.
 func Check(kind swarm.DatabaseType) []string {
-	if kind != swarm.Postgres && kind != swarm.Redis {
+	if kind == "" {
 		return nil
 	}
 	return command(kind, "check")

@@ -63,6 +63,12 @@ dump() {
 	tool mongodump ${member:+--oplog}
 }
 
+check() {
+	connect
+	[ "$(js 'print(!run("admin", {isMaster: 1}).me)')" = false ] ||
+		echo "the server is standalone, so writes during the dump may be in one collection and not in another; run it with --replSet, or back up the files instead"
+}
+
 restore() {
 	expect_header 'gitswarm mongodb dump '
 	case $header in *'	'*'	'*)

@@ -135,10 +135,66 @@ find_dumper() {
 # shellcheck disable=SC2086 # one option per line
 run_dumper() { run "$dumper" $dump_options "$@"; }
 
+# dumped_databases: MYSQL_USER may also see databases in which it has only a few rights, and can neither dump
+# nor restore them. Such grants do not include the right to events.
+dumped_databases() {
+	visible=$(list_databases) || return
+	if [ "$user" = "$root" ]; then matching "$visible" true; else matching "$visible" may_list_events; fi
+}
+
+may_list_events() {
+	case $(sql -e "SHOW EVENTS FROM $(quoted "$1")" 2>&1 >/dev/null) in *'ERROR 1044'*) return 1 ;; esac
+}
+
+# hidden_routines [DATABASE]: prints the routines whose text MYSQL_USER may not read, such as those of init scripts.
+hidden_routines() {
+	[ "$user" = "$root" ] || sql -e "SELECT CONCAT(routine_schema, '.', routine_name) FROM information_schema.routines
+		WHERE routine_definition IS NULL AND routine_schema NOT IN ('mysql', 'sys') ${1:+AND $(is routine_schema "$1")} ORDER BY 1"
+}
+
+# Only --force gets past a hidden routine, and it would hide other errors too.
+dump_readable_routines() {
+	# shellcheck disable=SC2086 # one name per line
+	{ errors=$(set -f && IFS=$newline && run_dumper --force --routines --no-data --no-create-info --skip-triggers --skip-events \
+		--skip-lock-tables --no-tablespaces --databases -- $names 2>&1 >&5) && return; } 5>&1
+	others=$(printf '%s\n' "$errors" | grep -v -i -e 'sufficient privileges to SHOW CREATE' -e warning)
+	[ -z "$others" ] && [ -n "$errors" ] || fail "${others:-$dumper failed}"
+}
+
+# omitted_databases: the server hides them from MYSQL_USER, but each has a directory. Its name encodes all
+# characters except letters, digits and underscores, so only those are compared.
+omitted_databases() {
+	data=$(sql -e 'SELECT @@datadir') && dumped=$(dumped_databases) || return
+	dumped=$(printf '%s\n' "$dumped" | LC_ALL=C tr -cd 'A-Za-z0-9_\n')
+	for directory in "$data"/*/; do
+		name=${directory%/} && name=${name##*/}
+		case $name in mysql | sys | performance_schema | lost+found | '#'* | '*') continue ;; esac
+		contains "$dumped" "$(printf %s "$name" | sed 's/@[0-9a-f]\{4\}//g; s/@..//g')" && continue
+		for file in "$directory"*; do
+			case $file in *.frm | *.ibd | *.sdi) printf '%s\n' "$name" && break ;; esac
+		done
+	done
+}
+
+check() {
+	connect
+	[ "$user" != "$root" ] || return 0
+	gaps='' && omitted=$(omitted_databases) && hidden=$(hidden_routines) || exit
+	[ -z "$omitted" ] || gaps="; the dump omits database $(listed "$omitted")"
+	[ -z "$hidden" ] || gaps="$gaps; a restore has routine $(listed "$hidden") only if an init script creates it"
+	# MySQL lets only a SYSTEM_USER drop one's view, except together with its database.
+	gaps=$gaps$(sql -e "SELECT '; a restore cannot create triggers without --log-bin-trust-function-creators' FROM information_schema.triggers
+			WHERE @@log_bin AND NOT @@log_bin_trust_function_creators AND trigger_schema <> 'sys' LIMIT 1;
+		SELECT '; a restore cannot replace the views of root' FROM information_schema.views
+			WHERE ${hidden:+NOT} FALSE /*M! AND FALSE */ AND definer LIKE 'root@%' LIMIT 1" | tr -d '\n') || exit
+	[ -z "$gaps" ] || printf '%s\n' "the root password is random or hashed, so gitswarm logs in as $user$gaps; \
+replace that setting with MYSQL_ROOT_PASSWORD and the actual password, or back up the files instead"
+}
+
 dump() {
 	connect
 	find_dumper
-	names=$(sql -e "SELECT schema_name $databases") || exit
+	names=$(dumped_databases) && hidden=$(hidden_routines) || exit
 	printf '%s\n' '-- gitswarm mysql dump' 'SET NAMES utf8mb4;'
 	record database "$database" && record user "$app_user"
 	if [ "$user" = "$root" ]; then
@@ -147,7 +203,8 @@ dump() {
 		printf '%s\n' "$grants" | sed '/`\.`/d' && dump_table_grants || exit
 	fi
 	if [ -n "$names" ]; then
-		set -- --single-transaction --routines --hex-blob --no-tablespaces
+		set -- --single-transaction --hex-blob --no-tablespaces
+		if [ -z "$hidden" ]; then set -- "$@" --routines; else dump_readable_routines || exit; fi
 		! supports --init-command || set -- "$@" --init-command='/*!80000 SET max_execution_time = 0 */'
 		if [ -z "${GITSWARM_MASKED-}" ] && supports --dump-history && has_history; then
 			set -- "$@" --dump-history
@@ -192,12 +249,32 @@ configure_server() {
 
 # clear_server removes what the entrypoint created. The account in MYSQL_USER stays if the dump has none.
 clear_server() {
-	generate "SELECT CONCAT('SET foreign_key_checks = 0; DROP DATABASE \`', REPLACE(schema_name, '\`', '\`\`'), '\`;') $databases" || return
+	names=$(dumped_databases) || return
+	while IFS= read -r name <&6; do
+		[ -z "$name" ] || clear_database "$name" || return
+	done 6<<NAMES
+$names
+NAMES
 	[ "$user" = "$root" ] || return 0
 	kept=''
 	[ "$feed" != renamed_dump ] || kept=$app_user
 	generate "SELECT CONCAT(/*M! IF(is_role = 'Y', 'DROP ROLE ', */ 'DROP USER ' /*M! ) */, $account, ';')
 		$(accounts) AND User NOT IN ('PUBLIC', $(literal "$kept"))"
+}
+
+# clear_database keeps the routines that MYSQL_USER cannot dump, and so their database.
+clear_database() {
+	hidden=$(hidden_routines "$1") || return
+	if [ -z "$hidden" ]; then
+		sql -e "SET foreign_key_checks = 0; DROP DATABASE $(quoted "$1")"
+		return
+	fi
+	execute <<SQL
+SELECT CONCAT('SET foreign_key_checks = 0; USE ', $(literal "$(quoted "$1")"), ';');
+SELECT CONCAT('DROP ', IF(table_type = 'VIEW', 'VIEW ', 'TABLE '), $(identifier table_name), ';')
+	FROM information_schema.tables WHERE $(is table_schema "$1");
+SELECT CONCAT('DROP EVENT ', $(identifier event_name), ';') FROM information_schema.events WHERE $(is event_schema "$1");
+SQL
 }
 
 # The binary log would double the disk usage.

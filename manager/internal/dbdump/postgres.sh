@@ -70,6 +70,8 @@ check() {
 		! is_app_user || echo "the dump has only the databases that $PGUSER owns, and no roles; set POSTGRESQL_POSTGRES_PASSWORD for a complete one"
 		sql -c "SELECT name || ' was set with ALTER SYSTEM, which a dump does not contain; set it in the command of the service'
 			FROM pg_settings WHERE name IN ('shared_preload_libraries', 'cron.database_name') AND sourcefile LIKE '%postgresql.auto.conf'"
+		sql -c "SELECT format('a standby cannot dump template %I, which refuses connections; back up the primary', datname)
+			$closed_templates AND pg_is_in_recovery()"
 		each_database "NOT datistemplate AND has_database_privilege(oid, 'CONNECT')" check_extensions
 	) || exit
 	printf '%s\n' "$warnings" | sort -u | head -n 4 | sed '$!s/$/. /' | tr -d '\n'
@@ -104,11 +106,60 @@ dump() {
 	printf '%s\n' '-- gitswarm postgres dump' '\connect postgres'
 	record database "$database"
 	pipe dump_cluster make_roles_portable || exit
+	printf '%s\n' '\connect postgres'
+	dump_closed_templates && dump_common_settings || exit
 	printf '%s\n' "\\echo '$end_of_dump'"
 }
 
 # A tablespace's directory does not exist in the empty copy that a restore starts from.
 dump_cluster() { pg_dumpall --no-password --clean --if-exists --no-tablespaces ${GITSWARM_MASKED:+--no-subscriptions}; }
+
+closed_templates="FROM pg_database WHERE datistemplate AND NOT datallowconn AND datname <> 'template0'"
+
+# pg_dumpall skips templates that refuse connections. A standby cannot open them, which check reports.
+dump_closed_templates() {
+	names=$(sql -c "SELECT datname $closed_templates AND NOT pg_is_in_recovery() ORDER BY 1") || return
+	while IFS= read -r template <&6; do
+		[ -n "$template" ] || continue
+		allow_connections true && pipe dump_template close_template || return
+		printf '%s\n' '\connect postgres'
+		ask "SELECT format('ALTER DATABASE %I ALLOW_CONNECTIONS false;', :'old')" "$template" || return
+	done 6<<NAMES
+$names
+NAMES
+}
+
+allow_connections() {
+	ask "SET default_transaction_read_only = off; SET synchronous_commit = local; ALTER DATABASE :\"old\" ALLOW_CONNECTIONS $1" "$template"
+}
+
+dump_template() { PGDATABASE=$template pg_dump --no-password --create --clean --if-exists --no-tablespaces ${GITSWARM_MASKED:+--no-subscriptions}; }
+
+# The first line of output shows that pg_dump has its connection, so the template is open for only a moment.
+close_template() {
+	IFS= read -r line
+	allow_connections false </dev/null && printf '%s\n' "$line" && cat
+}
+
+keeps_read_only='gitswarm: keeps default_transaction_read_only'
+
+# pg_dumpall omits ALTER ROLE ALL SET. The names in some lists are stored with their quotes, and a literal would be one name.
+dump_common_settings() {
+	sql --set marker="$keeps_read_only" <<'SQL'
+SELECT format('ALTER ROLE ALL SET %I = %s;', name, CASE
+		WHEN name !~ '^(search_path|temp_tablespaces|(local|session)_preload_libraries)$' THEN quote_literal(value)
+		WHEN value IN ('', '""') THEN quote_literal('') ELSE value END)
+		|| CASE name WHEN 'default_transaction_read_only' THEN format(E'\n\\echo %L', :'marker') ELSE '' END
+	FROM pg_db_role_setting, unnest(setconfig) entry, split_part(entry, '=', 1) name, substr(entry, length(name) + 2) value
+	WHERE setdatabase = 0 AND setrole = 0;
+SQL
+}
+
+# end_restoring OUTPUT: removes the settings that applied during a load, unless the dump has set them too.
+end_restoring() {
+	contains "$1" "$keeps_read_only" || sql -c 'ALTER ROLE ALL RESET default_transaction_read_only' || return
+	sql -c 'ALTER ROLE ALL RESET timescaledb.restoring'
+}
 
 # pg_dumpall drops and creates every role, which fails for the role that runs the restore. Roles
 # precede the databases, so the bulk of the dump is copied without being parsed.
@@ -156,7 +207,7 @@ restore() {
 	output=$(PGOPTIONS="$PGOPTIONS -c timescaledb.restoring=on" && pipe adapt_preamble load) || exit
 	expect_end "$output"
 	adopt_database && adopt_logins "$(matching "$same_superuser" contains "$output")" || exit
-	sql -c 'ALTER ROLE ALL RESET default_transaction_read_only' -c 'ALTER ROLE ALL RESET timescaledb.restoring' || exit
+	end_restoring "$output" || exit
 	sql --dbname postgres -c "DROP DATABASE $scratch$(force)" && PGDATABASE=postgres && each_database true finish_timescaledb && expect_login
 }
 

@@ -80,7 +80,7 @@ export_data() {
 	closed=$(sql -c "SELECT quote_ident(datname) FROM pg_database WHERE NOT datallowconn AND datname <> 'template0' LIMIT 1") || exit
 	[ -z "$closed" ] || fail "database $closed refuses connections, so it cannot be dumped; drop it, or run ALTER DATABASE $closed ALLOW_CONNECTIONS true"
 	superuser=$(sql -c 'SELECT quote_ident(rolname) FROM pg_roles WHERE oid = 10') || exit
-	pipe dump_scope make_roles_portable && each_database true complete_database && keep_common_settings || exit
+	pipe dump_scope make_roles_portable && each_database true complete_database && dump_common_settings || exit
 	printf '%s\n' "\\echo '$end_of_dump'"
 }
 
@@ -112,15 +112,6 @@ SELECT format($do$DO $$ DECLARE version text := (SELECT extversion FROM pg_exten
 SQL
 }
 
-# pg_dumpall omits ALTER ROLE ALL SET, for which import_data has created the row. That statement would quote a list,
-# such as search_path, as one name.
-keep_common_settings() {
-	sql <<'SQL'
-SELECT format('UPDATE pg_db_role_setting SET setconfig = setconfig || %L::text[] WHERE setdatabase = 0 AND setrole = 0;', setconfig)
-	FROM pg_db_role_setting WHERE setdatabase = 0 AND setrole = 0;
-SQL
-}
-
 # import_data is restore without the adoption of names and passwords. The server is shut down cleanly before its
 # data counts, so commits need not wait for the disk, nor for a synchronous standby.
 import_data() {
@@ -136,7 +127,7 @@ import_data() {
 	expect_end "$output"
 	PGDATABASE=postgres
 	sql -c "DROP DATABASE $scratch$(force)" && inventory || exit
-	sql -c 'ALTER ROLE ALL RESET default_transaction_read_only' -c 'ALTER ROLE ALL RESET timescaledb.restoring' || exit
+	end_restoring "$output" || exit
 	each_database true finish_timescaledb || exit
 	[ "$scope" != rows ] || each_database true sql -c ANALYZE
 }

@@ -20,7 +20,8 @@ var (
 // may contain a password. The spec must include its secret part.
 //
 // Redis overwrites its command line in /proc, so its password and configuration file are taken from
-// the service's spec. Each value is a shell word, which the script expands in the container.
+// the service's spec. Each is a shell word, which the script expands in the container. The names of the ACL users that
+// the command defines follow, one per line.
 func Env(kind swarm.DatabaseType, task swarm.TaskSpec) []string {
 	if kind != swarm.Redis {
 		return nil
@@ -39,7 +40,16 @@ func Env(kind swarm.DatabaseType, task swarm.TaskSpec) []string {
 			config = quote(arg)
 		}
 	}
-	return []string{"GITSWARM_REDIS_PASSWORD=" + password, "GITSWARM_REDIS_CONFIG=" + config}
+	env := []string{"GITSWARM_REDIS_PASSWORD=" + password, "GITSWARM_REDIS_CONFIG=" + config}
+	var users []string
+	for _, option := range strings.Split(strings.Join(args, " "), "--user ")[1:] {
+		name, _, _ := strings.Cut(strings.TrimLeft(option, ` "'`), " ")
+		users = append(users, strings.Trim(name, `"'`))
+	}
+	if len(users) > 0 {
+		env = append(env, "GITSWARM_REDIS_USERS="+strings.Join(users, "\n"))
+	}
+	return env
 }
 
 func submatch(pattern *lazyregexp.Regexp, text string) string {

@@ -74,14 +74,73 @@ config_set() {
 	[ "$reply" = OK ] || fail "CONFIG SET $1 failed: $reply"
 }
 
+# own_acl_file: prints the path of the ACL file if it is in the data directory, which a restore replaces.
+own_acl_file() {
+	dir=$(config_get dir 2>/dev/null) && file=$(config_get aclfile 2>/dev/null) || return 0
+	case $file in '' | aclfile) return 0 ;; /*) ;; *) file=$dir/$file ;; esac
+	case $file in "$dir"/*) ! grep -q -F " $file " /proc/self/mountinfo && printf %s "$file" || : ;; esac
+}
+
+acl_trailer='gitswarm acl '
+
+# The users of such a file follow the RDB data, where a server ignores them. The last line has their length.
 dump() {
 	connect
-	cli --rdb -
+	cli --rdb - || exit
+	[ -n "$(own_acl_file)" ] || return 0
+	users=$(cli ACL LIST)
+	case $users in 'user '*) ;; *) return 0 ;; esac # see check
+	printf '%s\n%s%010d\n' "$users" "$acl_trailer" $(($(printf '%s\n' "$users" | wc -c)))
+}
+
+# declared_users FILE: prints the users that an ACL file, or a configuration file and its includes, define.
+declared_users() {
+	[ -f "$1" ] || return 0
+	while read -r key value _ || [ -n "$key" ]; do
+		case $key in
+		user) printf '%s\n' "$value" ;;
+		include) (declared_users "$(printf %s "$value" | tr -d \"\')") ;;
+		esac
+	done <"$1"
 }
 
 check() {
 	connect
-	(config_get dir) >/dev/null 2>&1 || echo "the CONFIG command is disabled or renamed; a restore needs it, so enable it before you restore"
+	if ! dir=$(config_get dir 2>/dev/null); then
+		echo "the CONFIG command is disabled or renamed; a restore needs it, so enable it before you restore"
+		return
+	fi
+	users=$(cli ACL LIST)
+	case $users in 'user '*) ;; *)
+		[ -z "$(own_acl_file)" ] || echo "the dump omits the ACL file, because the default user may not run ACL LIST; allow that command"
+		return
+		;;
+	esac
+	[ -z "$(own_acl_file)" ] || return 0
+	config=$(cli INFO server | tr -d '\r' | sed -n 's/^config_file://p')
+	case $config in "$dir"/*) grep -q -F " $config " /proc/self/mountinfo || config='' ;; esac
+	declared=$(declared_users "$config" && declared_users "$(config_get aclfile)" && printf '%s\n' default "${GITSWARM_REDIS_USERS-}")
+	omitted=$(printf '%s\n' "$users" | cut -d ' ' -f 2 | grep -v -x -F -e "$declared" | head -n 5 | sed '$!s/$/, /' | tr -d '\n')
+	[ -z "$omitted" ] || echo "the dump omits ACL user $omitted; define users in a file from git, or set aclfile to a file in $dir"
+}
+
+# take_users FILE: removes the users from the end of a dump, and prints them.
+take_users() {
+	length=$(tail -c 24 "$1" | LC_ALL=C sed -n "1s/^${acl_trailer}0*\([0-9][0-9]*\)\$/\1/p")
+	[ -n "$length" ] || return 0
+	tail -c $((length + 24)) "$1" | head -c "$length" && truncate -s $(($(wc -c <"$1") - length - 24)) "$1"
+}
+
+# restore_users USERS: the default user keeps the destination's password, if it has one. In a copy of another
+# stack, all users of the destination stay as they are.
+restore_users() {
+	file=$(own_acl_file)
+	[ -n "$1" ] && [ -n "$file" ] || return 0
+	kept=$(cli ACL LIST | grep '^user ')
+	[ -n "${GITSWARM_FOREIGN-}" ] || kept=$(printf '%s\n' "$kept" | grep '^user default .* #')
+	printf '%s\n' "$1" | while read -r key name rules; do
+		case $newline$kept in *"$newline$key $name "*) ;; *) printf '%s\n' "$key $name $rules" ;; esac
+	done >"$file" && printf '%s\n' "$kept" >>"$file" && sync "$file"
 }
 
 restore() {
@@ -89,9 +148,11 @@ restore() {
 	checker=$(program valkey-check-rdb redis-check-rdb) && dir=$(config_get dir) && rdb=$(config_get dbfilename) &&
 		append_only=$(config_get appendonly) && cd "$dir" || exit
 	expect_volume "$dir"
-	cat >gitswarm-restore.rdb && trim_marker gitswarm-restore.rdb || exit
+	cat >gitswarm-restore.rdb && users=$(take_users gitswarm-restore.rdb) && trim_marker gitswarm-restore.rdb || exit
 	"$checker" gitswarm-restore.rdb >/dev/null 2>&1 || fail "the dump is truncated or corrupt, or a newer server wrote it; restore another backup"
 	[ "$(id -u)" != 0 ] || chown "$(stat -c %u:%g "/proc/$pid")" gitswarm-restore.rdb || exit
+
+	restore_users "$users" || exit
 
 	# The running server is empty, and would overwrite the files when it stops.
 	config_set save ''

@@ -3,9 +3,11 @@
 package dbdump_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/gitswarm/gitswarm/manager/internal/dbdump"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -14,6 +16,7 @@ func TestRestoreReproducesUnusualStates(t *testing.T) {
 	for name, test := range map[string]struct {
 		servers     string // separated by commas
 		seed, state string
+		ownState    string // replaces the state of the server
 	}{
 		"row history": {
 			servers: "mariadb,mariadb random root",
@@ -78,6 +81,25 @@ func TestRestoreReproducesUnusualStates(t *testing.T) {
 `,
 			state: "\n\\connect shop\nSELECT line, size(line) FROM script ORDER BY 2; SELECT matviewname, ispopulated FROM pg_matviews ORDER BY 1;",
 		},
+		"closed templates and common settings": {
+			servers: "postgres,postgres 18 busybox",
+			seed: `CREATE DATABASE "pat tern" OWNER readers IS_TEMPLATE true;
+				\connect "pat tern"
+				CREATE TABLE plan AS SELECT 'basic';
+				\connect template1
+				CREATE TABLE common AS SELECT 'everywhere';
+				\connect shop
+				ALTER DATABASE "pat tern" ALLOW_CONNECTIONS false; ALTER DATABASE template1 ALLOW_CONNECTIONS false;
+				ALTER ROLE ALL SET search_path = "$user", public, "Li b"; ALTER ROLE ALL SET app.note = 'it''s a=b';
+				ALTER ROLE ALL SET temp_tablespaces = ''; ALTER ROLE ALL SET default_transaction_read_only = on;`,
+			ownState: `SET default_transaction_read_only = off; SELECT unnest(setconfig) FROM pg_db_role_setting ORDER BY 1;
+				SELECT datname, datallowconn, datistemplate FROM pg_database ORDER BY 1;
+				CREATE DATABASE one TEMPLATE "pat tern"; CREATE DATABASE two;
+				\connect one
+				TABLE plan;
+				\connect two
+				TABLE common;`,
+		},
 		"database with a default role": {
 			servers: "postgres,postgres 18 busybox",
 			seed: "CREATE DATABASE app OWNER readers; ALTER DATABASE app SET role = readers;\n\\connect app\n" +
@@ -89,6 +111,9 @@ func TestRestoreReproducesUnusualStates(t *testing.T) {
 				t.Parallel()
 				s := servers[server]
 				s.seed, s.state = s.seed+test.seed, s.state+test.state
+				if test.ownState != "" {
+					s.state = test.ownState
+				}
 				source, dump := seeded(t, s)
 				target := newContainer(t, s, newPassword)
 				must(t, target.restore(dump))
@@ -145,4 +170,85 @@ func TestMariaDBRestoresWithADisabledEventScheduler(t *testing.T) {
 	s.seed = `CREATE USER "Ann's" IDENTIFIED BY 'hers'; GRANT SELECT ON item TO "Ann's";`
 	c, dump := seeded(t, s)
 	must(t, c.restore(dump))
+}
+
+// expectWarning checks that the warning of a dump has all the parts, or that there is none.
+func (c *container) expectWarning(parts ...string) {
+	c.t.Helper()
+	output, err := c.exec(nil, dbdump.Check(c.kind)...)
+	must(c.t, err)
+	lacking := slices.ContainsFunc(parts, func(part string) bool { return !strings.Contains(string(output), part) })
+	if lacking || len(parts) == 0 && len(output) > 0 {
+		c.t.Errorf("the warning is %q, want %q", output, parts)
+	}
+}
+
+// Init scripts run as root, so MYSQL_USER cannot read all that they create.
+func TestRandomRootDumpRestoresAndNamesWhatItOmits(t *testing.T) {
+	for name, s := range map[string]server{
+		"mariadb": mysql(swarm.MariaDB, "", "mariadbd", "--skip-log-bin").withRandomRoot(),
+		"mysql 9": mysql(swarm.MySQL, "mysql", "mysqld", "--skip-log-bin").withRandomRoot(),
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			plain, _ := seeded(t, s)
+			plain.expectWarning()
+
+			s.init += "CREATE DATABASE `also-mine`; GRANT ALL ON `also-mine`.* TO app; CREATE TABLE `also-mine`.t (n int);" +
+				`CREATE DATABASE audit; CREATE TABLE audit.entry (n int);
+				CREATE DATABASE lookup; CREATE TABLE lookup.country (n int); GRANT SELECT ON lookup.* TO app;
+				CREATE FUNCTION two() RETURNS int DETERMINISTIC RETURN 2; /*M! CREATE VIEW twos AS SELECT two() FROM item */;
+				CREATE TRIGGER stamp BEFORE UPDATE ON item FOR EACH ROW SET NEW.note = 'changed';`
+			s.seed += "INSERT INTO `also-mine`.t VALUES (7); CREATE FUNCTION three() RETURNS int DETERMINISTIC RETURN 3; CREATE VIEW threes AS SELECT three();"
+			s.state += "SELECT *, two() FROM `also-mine`.t, threes /*M! , twos */;" +
+				"SELECT count(*) FROM lookup.country; SELECT trigger_name FROM information_schema.triggers;"
+			source, dump := seeded(t, s)
+			source.expectWarning("omits database audit, lookup;", "routine shop.two only")
+			target := newContainer(t, s, newPassword)
+			must(t, target.restore(dump))
+			if got, want := target.client(s.state), source.client(s.state); got != want {
+				t.Errorf("restored server has\n%s\nwant\n%s", got, want)
+			}
+		})
+	}
+}
+
+func TestRedisUsersAreRestoredOrNamed(t *testing.T) {
+	const addUser = "ACL SETUSER ann on >hers ~* +get\n"
+	for name, s := range map[string]server{
+		"redis busybox": redis("", true, "sh", "-c", `[ -e users.acl ] || printf 'user default on >%s ~* &* +@all\n' $(cat /mnt/password) >users.acl
+			exec redis-server --port 6400 --aclfile /mnt/data/users.acl --appendonly yes`),
+		"valkey": redis("valkey", false, "sh", "-c", `[ -e users.acl ] || printf 'user default on >%s ~* &* +@all\n' $(cat /mnt/password) >users.acl
+			exec valkey-server --port 6400 --aclfile users.acl`),
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s.env, s.seed = []string{"REDIS_PASSWORD_FILE=/mnt/password"}, s.seed+addUser+"ACL SAVE\n"
+			source, dump := seeded(t, s)
+			source.expectWarning()
+			target := newContainer(t, s, "new-password")
+			must(t, target.restore(dump))
+			target.restart()
+			_, err := target.query(s.count)
+			must(t, err)
+			if got := target.client("AUTH ann hers\nGET a\n"); got != "OK\n1\n" {
+				t.Errorf("the restored user got %q", got)
+			}
+		})
+	}
+	t.Run("without a file", func(t *testing.T) {
+		t.Parallel()
+		c, _ := seeded(t, redis("", false, "redis-server", "--port", "6400", "--user", "bob", "on", "nopass"))
+		c.expectWarning()
+		c.client(addUser)
+		c.expectWarning("omits ACL user ann;")
+	})
+}
+
+func TestOnlyAStandaloneMongoDBWarnsOfWrites(t *testing.T) {
+	t.Parallel()
+	standalone, _ := seeded(t, servers["mongodb 5 auth"])
+	standalone.expectWarning("standalone")
+	member, _ := seeded(t, servers["mongodb 5 replica set"])
+	member.expectWarning()
 }
