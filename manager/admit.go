@@ -91,6 +91,7 @@ func checks() []check {
 		(*renderer).recheckPolicy,
 		// Data guard, across all stacks.
 		(*renderer).keepNeededNetworks,
+		(*renderer).guardServers,
 		(*renderer).guardWriters,
 		(*renderer).guardData,
 		(*renderer).guardMoves,

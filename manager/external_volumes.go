@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/util/editdistance"
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/internal/volumeops"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -14,54 +16,82 @@ import (
 
 // resolveExternalVolumes finds the actual volume for each volume that the stack declares as
 // external. It looks first among the volumes that operators created, then among those of other
-// stacks. If nothing matches, the stack gets a private volume, unless the name has the form
-// STACK/NAME.
+// stacks. If nothing matches, the stack waits, unless it has a volume of its own under that name.
+// A name of the form STACK/NAME is left to the pre-flight checks.
 func (r *renderer) resolveExternalVolumes(ctx context.Context, view *store.View, c *candidate) {
-	if c.stack == nil {
+	for i := 0; c.stack != nil && i < len(c.stack.Volumes); i++ {
+		if c.stack.Volumes[i].External {
+			r.resolveExternalVolume(ctx, view, c, &c.stack.Volumes[i])
+		}
+	}
+}
+
+func (r *renderer) resolveExternalVolume(ctx context.Context, view *store.View, c *candidate, volume *swarm.Volume) {
+	external, found := volumeops.OperatorVolume(view, swarm.NewExternalVolumeID(volume.Name))
+	var others swarm.VolumeID
+	if !found {
+		var err error
+		if external, others, err = r.ownedVolume(ctx, view, c, volume.Name); err != nil {
+			c.refuse(swarm.ProblemWaiting, err.Error())
+			return
+		}
+	}
+	if external.ID != "" {
+		for j := range c.stack.Services {
+			resolveMounts(c.stack.Services[j].Task.Mounts, volume.Name, external)
+			c.resolveBackup(&c.stack.Services[j], volume.Name, external)
+		}
+		volume.Name = string(external.ID)
 		return
 	}
-	for i := range c.stack.Volumes {
-		volume := &c.stack.Volumes[i]
-		if !volume.External {
-			continue
-		}
-		external, found := volumeops.OperatorVolume(view, swarm.NewExternalVolumeID(volume.Name))
-		warning := fmt.Sprintf("external volume %[1]s does not exist, so the stack gets its own; to share it with other stacks, run `gitswarm volume create %[1]s` before the first start", volume.Name)
-		if !found {
-			owned, others, err := r.ownedVolume(ctx, view, c, volume.Name)
-			if err != nil {
-				c.refuse(swarm.ProblemWaiting, err.Error())
-				return
-			}
-			if external, found = owned, owned.ID != ""; others != "" {
-				warning = fmt.Sprintf("this stack keeps its own volume %[1]s, but for other stacks that name resolves to %[2]s; to use that volume, set name: %[2]s", volume.Name, others)
-			}
-		}
-		if own, _ := placement.VolumesNamed(view, swarm.NewVolumeID(c.found.Name, volume.Name)); !found && len(own) == 0 {
-			if awaited := placement.AwaitedNode(view.Nodes(), swarm.NewExternalVolumeID(volume.Name)); awaited != "" {
-				c.refuse(swarm.ProblemWaiting, awaited)
-				return
-			}
-		}
-		user := slices.IndexFunc(c.stack.Services, func(s swarm.Service) bool {
-			return slices.ContainsFunc(s.Task.Mounts, func(m swarm.Mount) bool { return m.Kind == swarm.MountVolume && m.Source == volume.Name })
-		})
-		switch {
-		case found:
-			for j := range c.stack.Services {
-				resolveMounts(c.stack.Services[j].Task.Mounts, volume.Name, external)
-				c.resolveBackup(&c.stack.Services[j], volume.Name, external)
-			}
-			volume.Name = string(external.ID)
-		case user >= 0 && !strings.Contains(volume.Name, "/"):
-			service := c.stack.Services[user].Name
-			file, line := c.place(service, "volumes")
-			c.loaded.Findings = append(c.loaded.Findings, swarm.Finding{
-				Rule: "services." + service + ".volumes", Class: swarm.Warned, Service: service, File: file, Line: line,
-				Text: warning,
-			})
+	if own, _ := placement.VolumesNamed(view, swarm.NewVolumeID(c.found.Name, volume.Name)); len(own) == 0 {
+		if awaited := placement.AwaitedNode(view.Nodes(), swarm.NewExternalVolumeID(volume.Name)); awaited != "" {
+			c.refuse(swarm.ProblemWaiting, awaited)
+			return
 		}
 	}
+	user := slices.IndexFunc(c.stack.Services, func(s swarm.Service) bool {
+		return slices.ContainsFunc(s.Task.Mounts, func(m swarm.Mount) bool { return m.Kind == swarm.MountVolume && m.Source == volume.Name })
+	})
+	if user < 0 || strings.Contains(volume.Name, "/") {
+		return
+	}
+
+	service := c.stack.Services[user].Name
+	f := swarm.Finding{Rule: "services." + service + ".volumes", Class: swarm.Warned, Service: service}
+	f.File, f.Line = c.place(service, "volumes")
+	switch {
+	case others != "":
+		f.Text = fmt.Sprintf("this stack keeps its own volume %[1]s, but for other stacks that name resolves to %[2]s; to use that volume, set name: %[2]s", volume.Name, others)
+	case c.hasOwnVolume(view, volume.Name):
+		f.Text = fmt.Sprintf("external volume %s does not exist, so this stack keeps its own volume of that name; remove external: true", volume.Name)
+	default:
+		f.Class, f.Text = swarm.Refused, missingExternal(view, volume.Name)
+		c.refuse(swarm.ProblemWaiting, f.Text, f)
+		return
+	}
+	c.loaded.Findings = append(c.loaded.Findings, f)
+}
+
+// hasOwnVolume reports whether a stack has data under a volume's name, or was accepted with a volume of that name.
+func (c *candidate) hasOwnVolume(view *store.View, name string) bool {
+	named := func(v swarm.Volume) bool { return v.Name == name }
+	id := ownership.Names(view.VolumeNames()).Resolve(swarm.NewVolumeID(c.found.Name, name))
+	return c.before != nil && slices.ContainsFunc(c.before.Volumes, named) || hasData(view, id)
+}
+
+func missingExternal(view *store.View, name string) string {
+	var known []string
+	for _, v := range view.Volumes() {
+		if v.Current() || v.Mount != nil {
+			known = append(known, view.VolumeName(v.ID).Shown())
+		}
+	}
+	correct := "correct its name"
+	if nearest := editdistance.Nearest(name, slices.Compact(known)); len(nearest) > 0 {
+		correct = "correct its name if you mean " + nearest[0]
+	}
+	return fmt.Sprintf("external volume %[1]s does not exist; %[2]s, or create it with `gitswarm volume create %[1]s`", name, correct)
 }
 
 // resolveMounts makes every mount of the named external volume refer to the resolved volume.

@@ -284,7 +284,7 @@ func TestStacksShareExternalVolume(t *testing.T) {
 	s.refuses(err, "type")
 
 	const stack = `services: {db: {image: REGISTRY/web:1, volumes: ['films:/films', 'photos:/photos', 'own:/own'], deploy: {update_config: {monitor: 0s}}, x-gitswarm: {backup: {volume: media}}}}
-volumes: {films: {external: true, name: media}, photos: {external: true}, own: {external: true}}
+volumes: {films: {external: true, name: media}, photos: {external: true}, own: {}}
 `
 	s.push(map[string]string{"shop/compose.yaml": stack, "blog/compose.yaml": stack})
 	for _, name := range []swarm.StackName{"shop", "blog"} {
@@ -301,12 +301,6 @@ volumes: {films: {external: true, name: media}, photos: {external: true}, own: {
 		}
 		if tasks := s.config.Store.View().Tasks(name); tasks[0].Node != "spare" {
 			t.Errorf("%s runs on %s, want the volume's node", name, tasks[0].Node)
-		}
-		warned := func(f swarm.Finding) bool {
-			return strings.Contains(f.Text, "gitswarm volume create own") && f.Line == 1
-		}
-		if !slices.ContainsFunc(s.record(name).Warnings, warned) {
-			t.Errorf("warnings = %+v, want one that volume own is private to the stack", s.record(name).Warnings)
 		}
 	}
 	s.refuses(s.manager.RemoveVolume(t.Context(), created.ID, "", "ana"), "in use by")

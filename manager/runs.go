@@ -100,6 +100,9 @@ func (m *Manager) startRun(ctx context.Context, order control.RunOrder, by strin
 	}
 	decide := store.Decide{Decision: swarm.Decision{Stack: name, Version: stackView.Record.Version}}
 	spec := runs.Spec(service, order.Once, order.User, order.WorkingDir)
+	if err := m.checkServerRun(ctx, stackView, service, spec); err != nil {
+		return "", err
+	}
 	task, err := m.createRun(ctx, view, stackView, service, revision, spec, run, &decide)
 	if err != nil {
 		return "", err

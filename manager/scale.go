@@ -34,6 +34,9 @@ func (m *Manager) Scale(ctx context.Context, name swarm.StackName, replicas map[
 			return fmt.Errorf("scale %s/%s: invalid replica count %d: must be between 0 and %d", name, service, n, maxReplicas)
 		}
 	}
+	if err := m.checkScaledServers(ctx, stack, replicas); err != nil {
+		return err
+	}
 	return m.operate(ctx, by, store.Operate{Stack: name, Scale: replicas})
 }
 

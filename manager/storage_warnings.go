@@ -3,6 +3,7 @@ package manager
 import (
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/singlewriter"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -31,17 +32,12 @@ func (c *candidate) warnOfSplitData(view *store.View) {
 	}
 }
 
-// scaleWarning returns a warning if the commit scales up a service that was the only writer of its
-// data, and "" otherwise.
+// scaleWarning returns a warning if the commit adds replicas that start empty to a service that was the only
+// writer of its data, and "" otherwise.
 func scaleWarning(before *swarm.Stack, service swarm.Service) string {
-	old, found := before.Service(service.Name)
-	if _, singleWriter := old.WritesAlone(); !found || !singleWriter {
+	old, _ := before.Service(service.Name)
+	if _, singleWriter := old.WritesAlone(); !singleWriter || service.Replicas <= 1 && !service.Mode.PerNode() {
 		return ""
 	}
-	replicas := service.Replicas
-	if service.Mode.PerNode() {
-		replicas = 2
-	}
-	service.Mode, service.Replicas = swarm.Replicated, 1
-	return service.ScaleWarning(replicas)
+	return singlewriter.SplitWarning(&service)
 }

@@ -68,18 +68,19 @@ func TestSharedHostPathColocatesOrWarns(t *testing.T) {
 	}
 }
 
-func TestScalingSingleWriterWarns(t *testing.T) {
+func TestReplicasThatStartEmptyAreWarnedOf(t *testing.T) {
 	s := newSite(t)
 	s.image("1")
+	s.join("w1")
 	file := func(deploy string) map[string]string {
-		return map[string]string{"shop/compose.yaml": stackOfServices("va: {}, vb: {}, vc: {}",
-			"db: volumes: ['va:/a'] | "+deploy, "reader: volumes: ['vb:/b:ro'] | "+deploy, "cache: volumes: ['vc:/c'], x-gitswarm: {overlap: true} | "+deploy)}
+		return map[string]string{"shop/compose.yaml": stackOfServices("va: {}, vb: {}",
+			"db: volumes: ['va:/a'] | placement: {max_replicas_per_node: 1}, "+deploy, "web: volumes: ['vb:/b'] | "+deploy)}
 	}
 	s.push(file("replicas: 1"))
 	s.healthy("shop")
 	s.push(file("replicas: 2"))
 	s.synced()
-	if !s.hasWarning("shop", "db writes volume va") || s.hasWarning("shop", "reader writes") || s.hasWarning("shop", "cache writes") {
+	if !s.hasWarning("shop", "each replica of db") || s.hasWarning("shop", "web") {
 		t.Errorf("warnings = %+v, want one for db only", s.record("shop").Warnings)
 	}
 }

@@ -48,6 +48,9 @@ func (w *worker) tryExclusiveAccess() swarm.TaskID {
 			}
 		}
 	}
+	if other := w.otherServer(task, spec); other != "" {
+		return other
+	}
 	w.setStarting(true)
 	return ""
 }

@@ -3,6 +3,7 @@ package reconciler
 import (
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/dbserver"
 	"github.com/gitswarm/gitswarm/internal/singlewriter"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -26,8 +27,9 @@ func (s *judgement) mayOverlapWriter(st *replica, g target, node swarm.NodeID) b
 		return false
 	}
 	// A lost task may still be running, and its node may come back.
+	everywhere := node == "" || slices.ContainsFunc(dbserver.FilesOf("", g.def), dbserver.Files.Remote)
 	mayReturn := func(t *task) bool {
-		return t.lost && t.Status.State.Live() && s.node(t.Node) != nil && (node == "" || node == t.Node)
+		return t.lost && t.Status.State.Live() && s.node(t.Node) != nil && (everywhere || node == t.Node)
 	}
 	return st.any(mayReturn) || slices.ContainsFunc(s.formerWriters(st, g), func(former *replica) bool {
 		return former.any(func(t *task) bool { return t.live() && !s.overdue(former, t) || mayReturn(t) })

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/dbserver"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -174,6 +175,9 @@ func (s *changes) createRun(st *replica, g target, step *swarm.Service, keeper *
 // write single-writer data, or the step mounts a new volume that is seeded from the old container.
 func needsSoleAccess(sv *service, def, step *swarm.Service) bool {
 	if exclusive(def) && step.Task.WritesSameData(&def.Task) {
+		return true
+	}
+	if _, secondServer := dbserver.Common(dbserver.FilesOf("", step), dbserver.FilesOf("", def)); secondServer {
 		return true
 	}
 	if _, alone := def.WritesImplicitVolumeAlone(); alone && step.PreStart.PerReplica {

@@ -41,19 +41,3 @@ func SharedHostPathWarning(service, other, hostPath string) string {
 	return fmt.Sprintf("%s and %s share the host path %s, but on different nodes each sees its own directory; "+
 		"use a named volume, or constrain both to one node", service, other, hostPath)
 }
-
-// ScaleWarning returns a warning if the service must be the only writer of its data but is being
-// scaled to more than one replica. Otherwise it returns "".
-func (s *Service) ScaleWarning(replicas int) string {
-	mount, alone := s.WritesAlone()
-	if !alone || replicas <= 1 {
-		return ""
-	}
-	data := "volume " + VolumeID(mount.Source).Shown()
-	if mount.Kind == MountBind {
-		data = "the host path " + mount.Source
-	}
-	return fmt.Sprintf("%[1]s writes %[2]s, which is not replicated: a replica on another node starts EMPTY and serves under the same name, "+
-		"and one on the same node writes the SAME FILES, which can corrupt a database; "+
-		"keep one replica of %[1]s unless the application replicates its own data", s.Name, data)
-}

@@ -106,3 +106,9 @@ func (w Writer) imageName() string {
 	name, _, _ = strings.Cut(path.Base(name), ":")
 	return name
 }
+
+// DatabaseImage tells a node which database a task's image has, in case the image's name does not.
+type DatabaseImage struct {
+	Product string `cbor:"1,keyasint,omitempty"` // see dbserver.Server
+	DataDir string `cbor:"2,keyasint,omitempty"` // empty if the image does not state it
+}

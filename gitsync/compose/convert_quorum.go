@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/quorum"
 	"github.com/gitswarm/gitswarm/internal/util/boolean"
 	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -19,14 +20,43 @@ func (c *conversion) quorumGroups(stack *swarm.Stack) {
 		c.quorum(stack, &stack.Services[i])
 	}
 	for i := range stack.Services {
+		if service := &stack.Services[i]; service.Quorum != "" {
+			c.checkPeers(stack, service)
+		}
+	}
+	c.implyQuorums(stack)
+	for i := range stack.Services {
 		service := &stack.Services[i]
 		if service.Quorum != "" {
 			c.checkMember(service)
-			c.checkPeers(stack, service)
 		}
 		ownsMember := slices.ContainsFunc(stack.Services, func(s swarm.Service) bool { return s.Quorum != "" && s.Task.Beside() == service.Name })
 		if service.Quorum != "" || ownsMember {
 			c.stopFirst(service)
+		}
+	}
+}
+
+// implyQuorums gives the key to services that look like the members of a cluster. It leaves out a group if one of
+// them opts out, or has a setting that a member cannot have, so that no file is refused for a key that it lacks.
+func (c *conversion) implyQuorums(stack *swarm.Stack) {
+	for group, names := range quorum.Implied(stack) {
+		first, _ := stack.Service(names[0])
+		excludes := func(name string) bool {
+			s, _ := stack.Service(name)
+			own, _ := c.model.Services[name].Extensions["x-gitswarm"].(map[string]any)
+			single := s.Backup != nil && s.Backup.Continuous > 0
+			overlaps := s.Canary.Weight > 0 || s.OrderOf(s.Update) == swarm.StartFirst && s.Replicas == 1
+			tied := s.Task.Beside() != "" && (slices.Contains(names, s.Task.Beside()) || name != first.Name && s.Task.Beside() == first.Task.Beside())
+			return own["quorum"] != nil || single || overlaps || tied || stack.Awaits(name) || s.RollbackGroup != first.RollbackGroup
+		}
+		if slices.ContainsFunc(names, excludes) {
+			continue
+		}
+		for i := range stack.Services {
+			if slices.Contains(names, stack.Services[i].Name) {
+				stack.Services[i].Quorum = group
+			}
 		}
 	}
 }
@@ -56,11 +86,15 @@ func (c *conversion) checkMember(service *swarm.Service) {
 	if service.Canary.Weight > 0 && service.Replicas <= 1 {
 		c.refuseKey(service.Name, "x-gitswarm.canary", "a member of a quorum cannot run a canary next to its only replica; remove the key")
 	}
+	optOut := ""
+	if !c.hasKey(service.Name, quorumKey) {
+		optOut = "; if this service is no member of a cluster, set x-gitswarm: {quorum: false}"
+	}
 	if service.Update.Parallelism != 1 {
-		c.warnKey(service.Name, "deploy.update_config.parallelism", "has no effect: members of a quorum are replaced one at a time")
+		c.warnKey(service.Name, "deploy.update_config.parallelism", "has no effect: members of a quorum are replaced one at a time%s", optOut)
 	}
 	if service.Update.MaxFailureRatio > 0 {
-		c.warnKey(service.Name, "deploy.update_config.max_failure_ratio", "has no effect: an update stops at the first member of a quorum that fails")
+		c.warnKey(service.Name, "deploy.update_config.max_failure_ratio", "has no effect: an update stops at the first member of a quorum that fails%s", optOut)
 	}
 }
 

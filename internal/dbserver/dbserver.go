@@ -21,21 +21,16 @@ type Server struct {
 	// because it keeps running. A backup loop looks the same.
 	Assumed bool
 
-	dirs []string // for each of Data, the directory of the files, relative to the mount point
-}
-
-// Image is what an image's metadata says about its database. Nodes get it with a task's assignment.
-type Image struct {
-	Product string
-	DataDir string // empty if the image does not state it
+	command string
+	dirs    []string // for each of Data, the directory of the files, relative to the mount point
 }
 
 // ImageOf returns the database in a service's image, or the zero value.
-func ImageOf(service *swarm.Service) Image {
+func ImageOf(service *swarm.Service) swarm.DatabaseImage {
 	if p := productOf(service); p != nil {
-		return Image{p.name, service.Image.DataDir}
+		return swarm.DatabaseImage{Product: p.name, DataDir: service.Image.DataDir}
 	}
-	return Image{}
+	return swarm.DatabaseImage{}
 }
 
 // Of returns the database server that a service's containers run.
@@ -46,10 +41,11 @@ func Of(service *swarm.Service) (Server, bool) {
 
 // OfTask returns the database server that one container runs, whose command ends by itself if it is a job.
 // The name of a well-known image is enough, so the image argument may be zero.
-func OfTask(spec *swarm.TaskSpec, image Image, job bool) (Server, bool) {
+func OfTask(spec *swarm.TaskSpec, image swarm.DatabaseImage, job bool) (Server, bool) {
 	service := &swarm.Service{Task: *spec, Image: swarm.ImageFacts{DataDir: image.DataDir}}
 	named := findProduct(func(p *product) bool { return p.name == image.Product })
-	return serverOf(cmp.Or(named, productOf(service)), service, job)
+	asDeclared := spec.Once != nil && spec.Once.Entrypoint == nil && spec.Once.Command == nil // a run of the service's own command
+	return serverOf(cmp.Or(named, productOf(service)), service, job && !asDeclared)
 }
 
 func serverOf(p *product, service *swarm.Service, ends bool) (Server, bool) {
@@ -61,7 +57,7 @@ func serverOf(p *product, service *swarm.Service, ends bool) (Server, bool) {
 	if role == roleClient || role == roleUnknown && ends {
 		return Server{}, false
 	}
-	server := Server{Product: p.name, Type: p.kind, Assumed: role == roleUnknown}
+	server := Server{Product: p.name, Type: p.kind, Assumed: role == roleUnknown, command: command.line}
 	if p.kind == swarm.MySQL && (service.Image.Database == swarm.MariaDB || strings.HasPrefix(imageName(&service.Task), "mariadb")) {
 		server.Type = swarm.MariaDB
 	}
@@ -73,6 +69,11 @@ func serverOf(p *product, service *swarm.Service, ends bool) (Server, bool) {
 		server.addData(&service.Task, path.Clean(dir))
 	}
 	return server, true
+}
+
+// Rivals reports whether containers of two different services are surely both servers, if one of them is.
+func (s Server) Rivals(other Server) bool {
+	return !s.Assumed && !other.Assumed || s.command == other.command && s.command != encrypted
 }
 
 // addData adds the mount that holds a data directory, unless the server has it already.
@@ -112,7 +113,7 @@ func (s Server) Files(stack swarm.StackName) (files []Files) {
 	for i, m := range s.Data {
 		f := Files{Mount: m, product: s.Product, dir: path.Join("/", m.Subpath, s.dirs[i])}
 		switch {
-		case m.Anonymous():
+		case m.Anonymous() || m.Implicit != 0:
 			continue
 		case m.Kind == swarm.MountVolume:
 			f.storage = string(swarm.NewVolumeID(stack, m.Source))
@@ -146,6 +147,9 @@ func shareOf(m swarm.Mount) (host, export string) {
 func (f Files) Same(other Files) bool {
 	return f.product == other.product && f.storage == other.storage && f.dir == other.dir
 }
+
+// Product returns the Server.Product that has the files.
+func (f Files) Product() string { return f.product }
 
 // Remote reports whether the files are on a network share, which is the same on every node.
 func (f Files) Remote() bool { return f.Mount.Kind == swarm.MountFilesystem }

@@ -44,7 +44,7 @@ func TestCommandTellsServerFromClient(t *testing.T) {
 			t.Errorf("%s %q %q: got %+v, %t, want role %d", c.image, c.entrypoint, c.command, server, found, c.want)
 		}
 		run := swarm.TaskSpec{Image: c.image, Once: &swarm.Once{Entrypoint: c.entrypoint, Command: c.command}}
-		if _, found := OfTask(&run, Image{}, true); found != (c.want == roleServer) {
+		if _, found := OfTask(&run, swarm.DatabaseImage{}, true); found != (c.want == roleServer) {
 			t.Errorf("one-off %s %q %q is a server: %t", c.image, c.entrypoint, c.command, found)
 		}
 	}

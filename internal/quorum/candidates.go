@@ -97,8 +97,9 @@ type candidate struct {
 	words      map[string]bool // possible host names in its command and environment, with and without a following colon
 	listed     map[string]bool // the items of comma-separated lists there, and the names after an @
 	program    string          // empty if the image decides
-	clustered  bool
-	replicaSet string // MongoDB's; the shards of one cluster are separate quorums
+	configured bool            // it has one of clusterSettings
+	clustered  bool            // it is configured, or has one of clusteredImages
+	replicaSet string          // MongoDB's; the shards of one cluster are separate quorums
 }
 
 func newCandidate(service *swarm.Service) *candidate {
@@ -112,8 +113,9 @@ func newCandidate(service *swarm.Service) *candidate {
 	text := strings.ToLower(strings.Join(texts, " "))
 	c := &candidate{
 		Service: service, stem: stem(service.Name), program: program(service), words: make(map[string]bool), listed: make(map[string]bool),
-		clustered: hasClusterSetting(text) || isClusteredImage(path.Base(repository(service))),
+		configured: hasClusterSetting(text),
 	}
+	c.clustered = c.configured || isClusteredImage(path.Base(repository(service)))
 	for _, word := range hostName.FindAllString(text, -1) {
 		c.words[word], c.words[strings.TrimSuffix(word, ":")] = true, true
 	}

@@ -85,32 +85,30 @@ func TestCandidatesAreClustersAndNotIndependentServices(t *testing.T) {
 	}
 }
 
-func TestHintsNameOnlyWhatStopsTogether(t *testing.T) {
-	all := func(s *swarm.Service) int { return s.Replicas }
-	members := func() *swarm.Stack { return stackOf("etcd", "", "etcd1", "etcd2", "etcd3") }
-	replicated := func(parallelism int, subpath string) *swarm.Stack {
-		return edited(stackOf("app", "", "db"), func(_ int, s *swarm.Service) {
-			s.Replicas, s.Update.Parallelism, s.Task.Templates, s.Task.Mounts[0].Subpath = 3, parallelism, true, subpath
+func TestImpliedGroupsAreClustersWithDataOfTheirOwn(t *testing.T) {
+	replicated := func(image string, parallelism int, subpath string, command ...string) *swarm.Stack {
+		return edited(stackOf(image, "", "db"), func(_ int, s *swarm.Service) {
+			s.Replicas, s.Update.Parallelism, s.Task.Command = 3, parallelism, command
+			s.Task.Templates, s.Task.Mounts[0].Subpath = subpath != "", subpath
 		})
 	}
+	const own = "data-{{.Task.Slot}}"
+	named := func(_ int, s *swarm.Service) { s.Task.Templates, s.Task.Hostname = true, "db{{.Task.Slot}}" }
 	for name, test := range map[string]struct {
-		stack    *swarm.Stack
-		affected func(*swarm.Service) int
-		want     string
+		stack *swarm.Stack
+		want  string
 	}{
-		"services":    {members(), all, "x-gitswarm: {quorum: etcd}"},
-		"one changes": {members(), func(s *swarm.Service) int { return strings.Count(s.Name, "2") }, ""},
-		"chain": {edited(members(), func(i int, s *swarm.Service) {
-			s.DependsOn = []swarm.Dependency{{Service: fmt.Sprint("etcd", i), Condition: swarm.ServiceHealthy}}
-		}), all, ""},
-		"replicas":      {replicated(0, "data-{{.Task.Slot}}"), all, "x-gitswarm: {quorum: true}"},
-		"one at a time": {replicated(1, "data-{{.Task.Slot}}"), all, ""},
-		"shared data":   {replicated(2, ""), all, ""},
+		"services":                  {stackOf("etcd", "", "etcd1", "etcd2", "etcd3"), "map[etcd:[etcd1 etcd2 etcd3]]"},
+		"all at once":               {replicated("app", 0, own), "map[db:[db]]"},
+		"one at a time":             {replicated("app", 1, own), "map[]"},
+		"clustered image":           {replicated("etcd", 1, own), "map[db:[db]]"},
+		"shared data":               {replicated("app", 2, ""), "map[]"},
+		"client of a cluster":       {replicated("app", 1, "", "--replSet=rs0"), "map[]"},
+		"replica set of one server": {replicated("mongo", 1, "", "--replSet=rs0"), "map[]"},
+		"members with names":        {edited(replicated("mongo", 1, "", "--replSet=rs0"), named), "map[db:[db]]"},
 	} {
-		hints := Hints(test.stack, test.affected, func(string, string) (string, int) { return "compose.yaml", 1 })
-		if test.want == "" && len(hints) > 0 ||
-			test.want != "" && (len(hints) != 1 || !strings.HasSuffix(hints[0].Text, test.want) || !strings.Contains(hints[0].Text, "stop together")) {
-			t.Errorf("%s: got %v, want %q", name, hints, test.want)
+		if got := fmt.Sprint(Implied(test.stack)); got != test.want {
+			t.Errorf("%s: got %s, want %s", name, got, test.want)
 		}
 	}
 }

@@ -3,15 +3,18 @@
 package singlewriter
 
 import (
+	"fmt"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/dbserver"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// Required reports whether a container must wait until the previous writer of its data has stopped.
+// Required reports whether a container must wait until the previous writer of its data has stopped. A
+// database server always must, whatever its Compose file says.
 func Required(service *swarm.Service) bool {
 	_, alone := service.WritesAlone()
-	return alone || PerReplica(service)
+	return alone || PerReplica(service) || len(dbserver.FilesOf("", service)) > 0
 }
 
 // PerReplica reports whether each of a service's several replicas has data of its own: a directory for its
@@ -24,4 +27,29 @@ func PerReplica(service *swarm.Service) bool {
 	_, bySlot := service.WritesSlotDirectoryAlone()
 	writesVolume := func(m swarm.Mount) bool { return m.Named() && !m.ReadOnly }
 	return bySlot || (service.Quorum != "" || service.MaxPerNode == 1) && slices.ContainsFunc(service.Task.Mounts, writesVolume)
+}
+
+// SharesVolumes reports whether a service's replicas use one copy of each of its volumes, as they do under Compose.
+func SharesVolumes(service *swarm.Service) bool {
+	apart := service.Mode.PerNode() || service.Quorum != "" || service.MaxPerNode == 1
+	return !apart && len(dbserver.FilesOf("", service)) == 0
+}
+
+// NeedsOwnNode reports whether two replicas of a database would open the same files if they ran on one node.
+func NeedsOwnNode(service *swarm.Service) bool {
+	return slices.ContainsFunc(dbserver.FilesOf("", service), func(f dbserver.Files) bool { return !f.Remote() && !f.Varies("Task") })
+}
+
+// SplitWarning returns a warning if the replicas that a service gains would start with empty data, although
+// nothing says that the application replicates it. The service has had one replica so far.
+func SplitWarning(service *swarm.Service) string {
+	single := *service
+	single.Mode, single.Replicas = swarm.Replicated, 1
+	mount, alone := single.WritesAlone()
+	_, bySlot := single.WritesSlotDirectoryAlone()
+	if apart := service.Mode.PerNode() || service.MaxPerNode == 1; !alone || !apart || bySlot || service.Quorum != "" {
+		return ""
+	}
+	return fmt.Sprintf("each replica of %[1]s runs on its own node, so new ones start with an EMPTY %[2]s and serve under the same name; "+
+		"keep one replica of %[1]s unless the application replicates its own data", service.Name, mount.Target)
 }

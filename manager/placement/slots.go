@@ -19,7 +19,7 @@ import (
 // usableVolumes returns the copies of a volume that a task may use. If there are none, it creates its own.
 //   - A replica returns to the copy that has its slot.
 //   - A new replica takes a copy that belongs to no slot.
-//   - If other services mount the volume too, a new replica shares the existing copies. So does a job.
+//   - If the volume is shared, a new replica uses the existing copies. So does a job.
 func usableVolumes(stackView reconciler.View, service swarm.Service, task swarm.Task, id swarm.VolumeID, kept, dropped []swarm.KeptVolume) []swarm.KeptVolume {
 	owned := ownsVolume(stackView, id)
 	if own := copiesOfSlot(kept, task.Slot); len(own) == 1 && owned {
@@ -139,7 +139,7 @@ func awaitNodeOfMember(w *scheduler.Wanted, view *store.View, stackView reconcil
 
 // needsOwnNode reports whether a replica can share neither a node nor a copy of the volume with another.
 func needsOwnNode(w *scheduler.Wanted, service swarm.Service, id swarm.VolumeID) bool {
-	return service.MaxPerNode == 1 && volumeslots.Directories(id, w.Service.Stack(), []swarm.Service{service}, "1") == nil
+	return w.MaxPerNode == 1 && volumeslots.Directories(id, w.Service.Stack(), []swarm.Service{service}, "1") == nil
 }
 
 // hasFreeNode reports whether a service could run on a node that has none of the copies.

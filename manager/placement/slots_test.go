@@ -29,6 +29,8 @@ func TestASlotUsesOnlyItsOwnCopy(t *testing.T) {
 		return kept
 	}
 	db, sidecar := withVolume("db", 3), withVolume("backup", 1)
+	web := db
+	db.Task.Image, db.Task.Mounts = "redis", []swarm.Mount{{Kind: swarm.MountVolume, Source: "data", Target: "/data"}}
 	member, job, bySlot, sidecarBySlot := db, db, withVolume("db", 3), withVolume("backup", 3)
 	member.Quorum, job.Mode = "db", swarm.ReplicatedJob
 	bySlot.Task.Mounts[0].Subpath, sidecarBySlot.Task.Mounts[0].Subpath = "data-{{.Task.Slot}}", "data-{{.Task.Slot}}"
@@ -55,6 +57,8 @@ func TestASlotUsesOnlyItsOwnCopy(t *testing.T) {
 		{"before adoption, a new replica leaves others theirs", services{db}, 3,
 			tasks{dbTask(1, "a", swarm.TaskHealthy, 1), dbTask(2, "b", swarm.TaskStopped, 1)}, copies("", ""), "[]"},
 		{"a sole replica in slot 2 hands its data to slot 1", services{withVolume("db", 1)}, 1, tasks{dbTask(2, "a", swarm.TaskStopped, 1)}, copies(""), "[a]"},
+		{"replicas that are no database share a volume", services{web}, 3, nil, copies("1"), "[a]"},
+		{"but keep a separate copy", services{web}, 2, nil, copies("1", "2"), "[b]"},
 		{"a volume of two services is shared", services{db, sidecar}, 3, nil, copies("1"), "[a]"},
 		{"a sidecar follows its slot", services{sidecar, db}, 1, nil, copies("1", "2"), "[a]"},
 		{"members of a quorum do not share", services{member, sidecar}, 3, nil, copies("1"), "[]"},
@@ -109,7 +113,7 @@ func TestSlotsAreAdoptedOnceAndOutliveTheTasks(t *testing.T) {
 	for _, v := range d.store.View().CopiesOf("shop/data") {
 		got += fmt.Sprintf("[%s: %s]", v.Node, v.Slots)
 	}
-	if want := "n3 n2 n3 n1 [n1: 4][n2: 2][n3: 1,3]"; got != want {
+	if want := "n3 n3 n3 n1 [n1: 4][n3: 1-3]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/quorum"
+	"github.com/gitswarm/gitswarm/internal/singlewriter"
 	"github.com/gitswarm/gitswarm/internal/spread"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -186,7 +187,7 @@ func (p *placedSet) bestMove(replicas []placedReplica, allowed func(to *swarm.No
 }
 
 // isBound reports whether a replica cannot move alone, because it follows another service or shares
-// a directory of a volume with other services on purpose.
+// a directory of a volume with other replicas or services on purpose.
 func (p *placedSet) isBound(replica placedReplica) bool {
 	service := replica.service
 	if service.Task.Beside() != "" || service.Task.MountsWorkTree() {
@@ -194,6 +195,9 @@ func (p *placedSet) isBound(replica placedReplica) bool {
 	}
 	if !p.hasVolumeHere(replica) || service.Quorum != "" && service.Replicas > 1 {
 		return false
+	}
+	if singlewriter.SharesVolumes(service) && slices.ContainsFunc(service.Task.Mounts, isWholeVolume) && len(p.Services) == 1 {
+		return true
 	}
 	return slices.ContainsFunc(p.content.Services, func(other swarm.Service) bool {
 		// The sidecar of a member moves with it, unless it holds several members together.
@@ -213,7 +217,7 @@ func sharesDirectory(a, b *swarm.Service) bool {
 }
 
 func isWholeVolume(m swarm.Mount) bool {
-	return m.Kind == swarm.MountVolume && m.Source != "" && !strings.Contains(m.Subpath, ".Task.Slot")
+	return m.Named() && !strings.Contains(m.Subpath, ".Task.Slot")
 }
 
 func (p *placedSet) couldRun(replica placedReplica, to *swarm.Node) bool {

@@ -1,9 +1,11 @@
 package status
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/singlewriter"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -42,18 +44,70 @@ func RunApart(tasks []swarm.Task, a, b string) bool {
 	})
 }
 
-// ScaleWarnings returns a warning for each single-writer service that would get more than one
-// replica.
-func (s Snapshot) ScaleWarnings(r swarm.StackRecord, replicas map[string]int) []swarm.Finding {
-	if len(replicas) == 0 {
-		return nil
-	}
+// ScaleWarnings returns a warning for each service whose clients would no longer see all of its data after a scale.
+func (s Snapshot) ScaleWarnings(r swarm.StackRecord, replicas map[string]int) (found []swarm.Finding) {
 	content, _ := s.ContentOf(Target(r))
-	var found []swarm.Finding
 	for _, name := range slices.Sorted(maps.Keys(replicas)) {
 		service, _ := content.Service(name)
-		if text := service.ScaleWarning(replicas[name]); text != "" {
+		text := s.hiddenCopyWarning(r, service, replicas[name])
+		if current, _ := r.ReplicasOf(&service); service.Replicas <= 1 && current <= 1 && replicas[name] > 1 {
+			text = singlewriter.SplitWarning(&service)
+		}
+		if text != "" {
 			found = append(found, swarm.Finding{Rule: "services." + name + ".deploy", Class: swarm.Warned, Service: name, Text: text})
+		}
+	}
+	return found
+}
+
+// separateCopies returns the copies of the first volume that a service's replicas should share but do not, by
+// ascending slot. Such copies are from an earlier release, or from a time when each replica had its own node.
+func (s Snapshot) separateCopies(stack swarm.StackName, service swarm.Service) []swarm.KeptVolume {
+	for _, m := range service.Task.Mounts {
+		if !isWholeVolume(m) || m.ReadOnly {
+			continue
+		}
+		var kept []swarm.KeptVolume
+		id := swarm.NewVolumeID(stack, m.Source)
+		for i := range s.Volumes {
+			if v := &s.Volumes[i]; v.ID == id && v.Current() && v.Slots != "" {
+				kept = append(kept, *v)
+			}
+		}
+		if len(kept) > 1 && singlewriter.SharesVolumes(&service) {
+			slices.SortFunc(kept, func(a, b swarm.KeptVolume) int { return a.Slots.First() - b.Slots.First() })
+			return kept
+		}
+	}
+	return nil
+}
+
+// hiddenCopyWarning names a separate copy that no replica would serve after a scale, or returns "".
+func (s Snapshot) hiddenCopyWarning(r swarm.StackRecord, service swarm.Service, replicas int) string {
+	current, _ := r.ReplicasOf(&service)
+	for _, v := range s.separateCopies(r.Name, service) {
+		if first := v.Slots.First(); replicas > 0 && first > replicas && first <= current {
+			return fmt.Sprintf("scaling %s to %d hides the files in the separate copy of volume %s on %s, which stay there until you scale up again",
+				service.Name, replicas, s.shown(v.ID), s.Hostname(v.Node))
+		}
+	}
+	return ""
+}
+
+// separateCopyWarnings warns of replicas that serve different files, although they share a volume under Compose.
+func (s Snapshot) separateCopyWarnings(r swarm.StackRecord, stack *swarm.Stack) (found []swarm.Finding) {
+	for _, service := range stack.Services {
+		replicas, _ := r.ReplicasOf(&service)
+		if replicas < 2 {
+			continue
+		}
+		if kept := s.separateCopies(r.Name, service); len(kept) > 1 && kept[1].Slots.First() <= replicas {
+			id, volume := swarm.NewServiceID(r.Name, service.Name), s.shown(kept[0].ID)
+			found = append(found, swarm.Finding{Rule: "services." + service.Name + ".volumes", Class: swarm.Warned, Service: service.Name, Text: fmt.Sprintf(
+				"the replicas of %[1]s have %[2]d separate copies of volume %[3]s, so they see different files. To share one, copy the files that you need "+
+					"from %[4]s.%[5]d to %[4]s.1 with `gitswarm cp`, run `gitswarm scale %[4]s=1 --yes --wait` and `gitswarm volume rm %[3]s --node %[6]s`, "+
+					"and scale up again. To keep them apart, set max_replicas_per_node: 1",
+				service.Name, len(kept), volume, id, kept[1].Slots.First(), s.Hostname(kept[1].Node))})
 		}
 	}
 	return found
@@ -62,9 +116,10 @@ func (s Snapshot) ScaleWarnings(r swarm.StackRecord, replicas map[string]int) []
 // withStorageWarnings extends a list of warnings with those that depend on the stack's current
 // scale and placement. It skips duplicates.
 func (s Snapshot) withStorageWarnings(r swarm.StackRecord, known []swarm.Finding) []swarm.Finding {
-	found := s.ScaleWarnings(r, r.Scale)
+	var found []swarm.Finding
 	if content, _ := s.ContentOf(Target(r)); content != nil {
 		found = append(found, SharedPathWarnings(content, func(a, b *swarm.Service) bool { return RunApart(s.Tasks[r.Name], a.Name, b.Name) })...)
+		found = append(found, s.separateCopyWarnings(r, content)...)
 		found = append(found, s.failoverWarnings(content)...)
 	}
 	for _, finding := range found {

@@ -30,7 +30,35 @@ func TestStatusWarnsAboutDataSplitAcrossNodes(t *testing.T) {
 	if got := warnings("n1", 1); got != "" {
 		t.Errorf("got warnings %s, want none", got)
 	}
-	if got := warnings("n2", 2); !strings.Contains(got, "share the host path /srv/uploads") || !strings.Contains(got, "db writes volume data") {
-		t.Errorf("got warnings %s, want one for the host path and one for the volume", got)
+	if got := warnings("n2", 2); !strings.Contains(got, "share the host path /srv/uploads") || strings.Contains(got, "db") {
+		t.Errorf("got warnings %s, want only one for the host path", got)
+	}
+}
+
+func TestSeparateCopiesOfASharedVolumeAreReported(t *testing.T) {
+	web := swarm.Service{Name: "web", Mode: swarm.Replicated, Replicas: 2}
+	web.Task.Mounts = []swarm.Mount{{Kind: swarm.MountVolume, Source: "uploads", Target: "/uploads"}}
+	stack := &swarm.Stack{Services: []swarm.Service{web}}
+	s := Snapshot{
+		Content: func(swarm.Digest) (*swarm.Stack, bool) { return stack, true },
+		Volumes: []swarm.KeptVolume{{ID: "shop/uploads", Node: "n1", Slots: "2"}, {ID: "shop/uploads", Node: "n2", Slots: "1"}},
+	}
+	record := swarm.StackRecord{Name: "shop", Accepted: swarm.Rendered{Content: "v1"}}
+	if got := s.StackOf(record).Warnings; len(got) != 1 || !strings.Contains(got[0].Text, "gitswarm volume rm shop/uploads --node n1") {
+		t.Errorf("got warnings %v, want one that removes the copy of replica 2", got)
+	}
+	for replicas, want := range []int{0, 1, 0, 0} {
+		if got := s.ScaleWarnings(record, map[string]int{"web": replicas}); len(got) != want {
+			t.Errorf("%d replicas: got %v, want %d warnings", replicas, got, want)
+		}
+	}
+
+	stack.Services[0].MaxPerNode = 1
+	if got := s.StackOf(record).Warnings; len(got) > 0 {
+		t.Errorf("got warnings %v for replicas that are meant to be apart", got)
+	}
+	stack.Services[0].Replicas = 1
+	if got := s.ScaleWarnings(record, map[string]int{"web": 2}); len(got) != 1 || !strings.Contains(got[0].Text, "EMPTY /uploads") {
+		t.Errorf("got %v, want a warning that the new replica starts empty", got)
 	}
 }

@@ -26,9 +26,9 @@ func scaleCommand(a *cli.App) *cobra.Command {
 		Short: "Scale services until a commit changes them",
 		Long: "Set the number of replicas of one or more services. This number overrides the Compose file until a\n" +
 			"commit changes the service. --wait waits for these services, whatever the state of the others.\n\n" +
-			"gitswarm does not replicate volumes. If you scale up a service that is the single writer of a volume,\n" +
-			"the command therefore warns that the new replicas start with an empty volume. If you scale down,\n" +
-			"it warns of data in anonymous volumes that is deleted. On a terminal, it also prompts for confirmation.",
+			"New replicas share the service's volumes, on their node. A database is not scaled to a second server\n" +
+			"on the same files. If new replicas would start empty, or the files of removed ones would no longer be\n" +
+			"served, the command prompts for confirmation. Without a terminal, it then needs --yes.",
 		Example: "  gitswarm scale shop/web=5\n" +
 			"  gitswarm scale shop/web=5 shop/worker=2 --wait",
 		Args: cobra.MinimumNArgs(1),
@@ -48,7 +48,7 @@ func scaleCommand(a *cli.App) *cobra.Command {
 	return a.ListFlags(cmd)
 }
 
-// confirmScale prints the warnings of a dry run, and asks for confirmation on a terminal.
+// confirmScale prints the warnings of a dry run, which need confirmation.
 func confirmScale(ctx context.Context, a *cli.App, stack string, replicas map[string]int, yes bool) error {
 	if slices.Max(slices.Collect(maps.Values(replicas))) == 0 {
 		return nil
@@ -64,7 +64,11 @@ func confirmScale(ctx context.Context, a *cli.App, stack string, replicas map[st
 	for _, warning := range tried.Warnings {
 		fmt.Fprintln(a.Stderr, a.Paint.Yellow("warning:"), warning)
 	}
-	if len(tried.Warnings) > 0 && !yes && a.Interactive() && !a.Confirm("Scale anyway?") {
+	switch {
+	case len(tried.Warnings) == 0 || yes:
+	case !a.Interactive():
+		return fmt.Errorf("%s was not scaled, because there is no terminal to ask for confirmation; pass --yes", stack)
+	case !a.Confirm("Scale anyway?"):
 		return fmt.Errorf("%s was not scaled", stack)
 	}
 	return nil

@@ -16,7 +16,6 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/gitsync/compose"
-	"github.com/gitswarm/gitswarm/internal/quorum"
 	"github.com/gitswarm/gitswarm/internal/util/fsutil/worktree"
 	"github.com/gitswarm/gitswarm/policy"
 	"github.com/gitswarm/gitswarm/policy/rulefile"
@@ -193,8 +192,7 @@ func (v *validation) judge(ctx context.Context, tree compose.Tree, found gitsync
 	shared := newConflicts()
 	judged, err := compose.JudgeBy(ctx, compose.Limits{}, tree, projects,
 		func(stack swarm.Stack, place func(string, string) (string, int)) []swarm.Finding {
-			hints := quorum.Hints(&stack, func(service *swarm.Service) int { return service.Replicas }, place)
-			return slices.Concat(found.Rules.Offences(stack, time.Now(), place), ungranted(builtin, stack, place), hints, shared.add(stack, place))
+			return slices.Concat(found.Rules.Offences(stack, time.Now(), place), ungranted(builtin, stack, place), shared.add(stack, place))
 		})
 	if err != nil {
 		return err

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/dbserver"
+	"github.com/gitswarm/gitswarm/internal/singlewriter"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -27,14 +29,42 @@ func (k Cluster) CheckWriters(c Change) (risks []swarm.Risk, _ *Refusal) {
 				"move the services in separate commits, and let each finish before the next", w.Service.Name, other)}
 		}
 	}
-	return risks, nil
+	return risks, k.checkServers(c)
+}
+
+// checkServers refuses a database server that gains the volume or share of another stack's server, whatever
+// their images are called. Host directories are left to checkPair and the nodes, which know where they are.
+func (k Cluster) checkServers(c Change) *Refusal {
+	for _, w := range WritersOf(c.Next) {
+		server, _ := dbserver.Of(w.Service)
+		old, _ := c.Before.Service(w.Service.Name)
+		gained := slices.DeleteFunc(server.Files(w.Stack), func(f dbserver.Files) bool {
+			return f.Mount.Kind == swarm.MountBind || f.Varies("Service") || slices.ContainsFunc(dbserver.FilesOf(w.Stack, &old), f.Same)
+		})
+		if len(gained) == 0 {
+			continue
+		}
+		for _, other := range k.Future().all {
+			if other.Stack == w.Stack || other.Stack == c.Next.Was || other.Stack == c.Former {
+				continue
+			}
+			rival, _ := dbserver.Of(other.Service)
+			if files, same := dbserver.Common(gained, rival.Files(other.Stack)); same && (server.Rivals(rival) || w.SameApplication(other.Writer)) {
+				return &Refusal{w.Service.Name, singlewriter.SecondServer(w.Service.Name, string(other.ID()), files), other.Stack}
+			}
+		}
+	}
+	return nil
 }
 
 func (k Cluster) checkPair(c Change, w, other Writer) (risks []swarm.Risk, _ *Refusal) {
 	for _, mount := range w.Shared(other.Writer) {
 		derived := (w.Service.Build != nil || other.Service.Build != nil) && other.MayKeepDataAt(mount.Target)
 		same, data := derived || w.SameApplication(other.Writer), "volume "+k.shown(swarm.NewVolumeID(w.Stack, mount.Source))
-		remedy := "remove one of them, mount the volume read-only, or set x-gitswarm.overlap if both can write it safely"
+		remedy := "remove one of them, or mount the volume read-only"
+		if len(dbserver.FilesOf(w.Stack, w.Service)) == 0 {
+			remedy = "remove one of them, mount the volume read-only, or set x-gitswarm.overlap if both can write it safely"
+		}
 		if mount.Kind != swarm.MountVolume { // if both are yet to be placed, the node that gets both checks this itself
 			same, data = w.SameApplication(other.Writer) && k.reachesDirectory(w, other, mount), "the host directory "+mount.Source
 			remedy += "; if each has its own directory, constrain them to different nodes"

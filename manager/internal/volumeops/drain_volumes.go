@@ -27,6 +27,19 @@ type drainMove struct {
 	err     error
 }
 
+// replicas returns the move's tasks, and the further replicas of their services that run on its node.
+func (d drainMove) replicas(view *store.View) []swarm.Task {
+	all := slices.Clone(d.tasks)
+	for _, task := range view.TasksOn(d.from) {
+		moves := slices.ContainsFunc(d.tasks, func(t swarm.Task) bool { return t.Service == task.Service })
+		listed := slices.ContainsFunc(all, func(t swarm.Task) bool { return t.Service == task.Service && t.Slot == task.Slot })
+		if moves && !listed && !task.Job && task.Status.State.Live() && task.Desired <= swarm.DesiredRun {
+			all = append(all, task)
+		}
+	}
+	return all
+}
+
 // planMeasureTimeout limits how long a plan measures volumes. After that, it assumes that they fit.
 const planMeasureTimeout = 5 * time.Second
 
@@ -190,10 +203,10 @@ func (c *Controller) chooseDestination(ctx context.Context, view *store.View, vo
 			crowded = errGathers
 			continue
 		}
-		tasks, ids := slices.Clone(move.tasks), slices.Clone(move.volumes)
+		tasks, ids := move.replicas(view), slices.Clone(move.volumes)
 		for _, other := range earlier {
 			if other.to == node.ID {
-				tasks, ids = append(tasks, other.tasks...), append(ids, other.volumes...)
+				tasks, ids = append(tasks, other.replicas(view)...), append(ids, other.volumes...)
 			}
 		}
 		move.to = node.ID

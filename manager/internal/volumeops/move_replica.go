@@ -14,8 +14,8 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// MoveSlot is like MoveVolume for the data of one replica. If other replicas use the same copy, it is
-// split: they stay, and the replica gets a copy of its own on the other node.
+// MoveSlot is like MoveVolume for the data of one replica. If other replicas have their own data in the same
+// copy, it is split: they stay, and the replica gets a copy of its own on the other node.
 func (c *Controller) MoveSlot(ctx context.Context, id swarm.VolumeID, slot int, from, to swarm.NodeID, by string) ([]swarm.VolumeID, error) {
 	moved, err := c.beginMove(ctx, id, slot, from, to, by)
 	if err != nil {
@@ -39,7 +39,7 @@ func (c *Controller) splitSlots(ctx context.Context, view *store.View, node swar
 		}
 		foreign := func(t swarm.Task) bool { return t.Service.Stack() != stackView.Record.Name }
 		if !placement.BelongsToSlots(stackView, id) || slices.ContainsFunc(c.state.MountedOn(view, node, []swarm.VolumeID{id}), foreign) {
-			return "", fmt.Errorf("other services use the same files in %[1]s, so one replica cannot take them along; move them all with `gitswarm volume move %[1]s NODE --from %[2]s`",
+			return "", fmt.Errorf("other replicas or services use the same files in %[1]s, so one replica cannot take them along; move them all with `gitswarm volume move %[1]s NODE --from %[2]s`",
 				view.VolumeName(id).Shown(), state.Hostname(view, node))
 		}
 	}
