@@ -69,6 +69,8 @@ type AssignedTask struct {
 	DependsOn []Dependency `cbor:"191,keyasint,omitempty"`
 
 	Startup Startup `cbor:"360,keyasint,omitzero" json:",omitzero"`
+
+	Database DatabaseImage `cbor:"460,keyasint,omitzero" json:",omitzero"`
 }
 
 // Startup tells a node how to treat a replica's container until it first serves.

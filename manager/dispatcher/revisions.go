@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/gitswarm/gitswarm/internal/dbserver"
 	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/internal/util/codec"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -26,6 +27,7 @@ type serviceSummary struct {
 	startup   swarm.Startup
 	hostDirs  []swarm.Mount
 	needed    []swarm.Mount // see hostdir.Needed
+	database  swarm.DatabaseImage
 }
 
 // load returns the services of a rendered stack, or none for the empty digest.
@@ -50,7 +52,8 @@ func (c *revisionCache) load(ctx context.Context, blobs Blobs, content swarm.Dig
 		services = append(services, serviceSummary{
 			name: service.Name, spec: service.Spec, manifest: service.Task.Manifest, startup: startupOf(&service, awaited[service.Name]),
 			depth: depthOf(&stack, service.Name, depths), dependsOn: service.DependsOn, hostDirs: hostdir.Mounts(&service),
-			needed: hostdir.Needed(&stack, &service),
+			needed:   hostdir.Needed(&stack, &service),
+			database: dbserver.ImageOf(&service),
 		})
 	}
 
@@ -102,6 +105,9 @@ func (d *Dispatcher) withDepths(ctx context.Context, view *store.View, stack swa
 			if !task.Run && !task.Job {
 				service.startup.Generation, service.startup.DataChange = task.Startup.Generation, task.Startup.DataChange
 				task.Startup = service.startup
+			}
+			if !task.ID.IsPreStart() { // a step may have another image
+				task.Database = service.database
 			}
 			task.Startup.Claimed = claims.on(node, service.hostDirs)
 			if task.NeedsFiles && len(service.needed) > 0 {

@@ -2,7 +2,6 @@ package placement
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
@@ -73,32 +72,6 @@ func newVolumes(view *store.View, stackView reconciler.View, service swarm.Servi
 		}
 	}
 	return volumes
-}
-
-// isShared reports whether a new replica must use an existing copy of one of its stack's volumes, because
-// other services mount it too. Members of a quorum group, and replicas with a directory each, share nothing.
-func isShared(stackView reconciler.View, service swarm.Service, id swarm.VolumeID) bool {
-	others, whole := false, false
-	for _, stack := range stacksOf(stackView) {
-		for _, other := range stack.Services {
-			if !slices.Contains(MountedVolumes(stackView.Record.Name, other), id) {
-				continue
-			}
-			if other.Quorum != "" && other.Replicas > 1 {
-				return false
-			}
-			others = others || swarm.DeclaredService(other.Name) != service.Name
-			whole = whole || !MountsBySlot(stackView.Record.Name, other, id)
-		}
-	}
-	return others && whole
-}
-
-// MountsBySlot reports whether each replica of a service mounts only its own directory of a volume.
-func MountsBySlot(stack swarm.StackName, service swarm.Service, id swarm.VolumeID) bool {
-	return !slices.ContainsFunc(service.Task.Mounts, func(m swarm.Mount) bool {
-		return m.Kind == swarm.MountVolume && swarm.NewVolumeID(stack, m.Source) == id && !strings.Contains(m.Subpath, ".Task.Slot")
-	})
 }
 
 // ownsVolume reports whether a volume is the stack's own, and not an external one.

@@ -29,7 +29,7 @@ func wantedBy(view *store.View, stackView reconciler.View, service swarm.Service
 	service = withPreStartVolumes(stackView, service)
 	w := scheduler.Wanted{
 		Task: task.ID, Service: task.Service, Slot: task.Slot, Node: task.Node,
-		Reservations: service.Reservations, Constraints: service.Constraints, Spread: service.Spread, MaxPerNode: service.MaxPerNode,
+		Reservations: service.Reservations, Constraints: service.Constraints, Spread: service.Spread, MaxPerNode: maxPerNode(stackView, service),
 		HostPorts: service.Task.HostPorts, TakesPorts: stackView.Record.TakesPorts(), Platforms: service.Image.Platforms,
 		Failing: failingNodes(stackView.Tasks, task.Service, service.Spec, view.Now()),
 	}
@@ -45,10 +45,11 @@ func wantedBy(view *store.View, stackView reconciler.View, service swarm.Service
 			blockGlobal(&w, view, stackView, task, id, kept)
 			continue // each node has its own copy
 		}
-		if pinToData(&w, view, stackView, service, id, usableVolumes(stackView, service, task, id, kept, dropped)) {
+		usable, creator := shareCopy(&w, view, stackView, service, task, id, usableVolumes(stackView, service, task, id, kept, dropped))
+		if pinToData(&w, view, stackView, service, id, usable) {
 			continue
 		}
-		node, obstacle := seedNode(view, stackView, usersOf(stackView, service, task, id), id)
+		node, obstacle := seedNode(view, stackView, usersOf(stackView, service, creator, id), id)
 		if w.Blocked = cmp.Or(w.Blocked, obstacle); node != "" {
 			w.Volumes = append(w.Volumes, swarm.KeptVolume{ID: id, Node: node})
 		} else {
@@ -59,6 +60,7 @@ func wantedBy(view *store.View, stackView reconciler.View, service swarm.Service
 	}
 	w.Blocked = cmp.Or(w.Blocked, stackView.Versions.Refused[task.Spec])
 	blockInRehearsal(&w, view, service, task)
+	awaitLostServer(&w, stackView, service)
 	colocateWithOwner(&w, stackView, service, task)
 	if !service.Mode.PerNode() {
 		w.Volumes = append(w.Volumes, inheritedVolumes(view, stackView, service, task)...)

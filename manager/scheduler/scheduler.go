@@ -39,6 +39,9 @@ type Wanted struct {
 	NearOnly     bool   // it waits rather than go elsewhere than the first one of Near
 	Blocked      string // why it must wait whatever the nodes are like; empty if it need not
 
+	// Together is the number of the service's replicas if they share NewVolumes. They follow the first one placed.
+	Together int
+
 	// Peers are all services of the task's quorum group, its own included. Their tasks count as one
 	// service's for spread, and different nodes matter more than the branches of Spread.
 	Peers    []swarm.ServiceID
@@ -88,12 +91,12 @@ func (c *Cluster) Place(wanted []Wanted, leaving []swarm.TaskID) []Placement {
 	placements := make([]Placement, 0, len(wanted))
 	var batch *search
 	for i := range wanted {
-		w := &wanted[i]
+		w := t.withRoomForAll(&wanted[i])
 		if w.Replaces != nil || len(t.reserved) > 0 {
 			placements, batch = append(placements, t.placeAlone(w)), nil
 			continue
 		}
-		if batch == nil || batch.follows() || !w.sameAs(batch.asked) {
+		if batch == nil || batch.follows() || w.Together > 1 || !w.sameAs(batch.asked) {
 			batch = c.search(w, t)
 		}
 		placements = append(placements, batch.place(w, t))
@@ -174,6 +177,7 @@ func (t *trial) made(w *Wanted) []swarm.KeptVolume {
 			made = append(made, v.KeptVolume)
 		}
 	}
+	made = append(made, t.madeByReplica(w)...)
 	first, found := t.groups[groupSlot{w.Group, w.Slot}]
 	if !found {
 		first, found = t.groups[groupSlot{w.Group, 0}]

@@ -17,7 +17,7 @@ const revert = "revert the change to keep using the data"
 func (k Cluster) CheckData(c Change) []Question {
 	return slices.Concat(k.hiddenData(c), k.unreachableDirectories(c), k.displacedData(c), k.emptyNamesakes(c),
 		k.droppedTakeovers(c), k.undeclaredRenames(c), k.detachedNamesakes(c),
-		k.refusedNamesakes(c))
+		k.refusedNamesakes(c), k.unknownOrigins(c))
 }
 
 func (k Cluster) hiddenData(c Change) (found []Question) {
