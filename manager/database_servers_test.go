@@ -93,7 +93,7 @@ func TestCommandsStartNoSecondServer(t *testing.T) {
 func TestMembersOfADatabaseNeverShareANodesCopy(t *testing.T) {
 	s := siteWithPostgres(t)
 	s.push(map[string]string{"shop/compose.yaml": postgresStack("db: " + pgVolume + ", x-gitswarm: {quorum: true} | replicas: 4")})
-	s.rolloutWaitsFor("db.4")
+	s.rolloutWaitsFor("db.4 cannot start: on each node, it would open the database files")
 }
 
 func TestDatabaseOnAShareHasOneServerInTheCluster(t *testing.T) {

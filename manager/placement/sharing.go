@@ -118,6 +118,22 @@ func maxPerNode(stackView reconciler.View, service swarm.Service) int {
 	return service.MaxPerNode
 }
 
+// blockSecondServer holds a database server for as long as it could only start on the files of another.
+func blockSecondServer(w *scheduler.Wanted, stackView reconciler.View, service swarm.Service) {
+	awaitLostServer(w, stackView, service)
+	if w.MaxPerNode == service.MaxPerNode || len(w.Volumes) > 0 {
+		return
+	}
+	fitting := 0
+	for i := range stackView.Nodes {
+		fitting += number(service.Fits(&stackView.Nodes[i]))
+	}
+	if w.Slot > fitting && fitting > 0 {
+		w.Blocked = cmp.Or(w.Blocked, "on each node, it would open the database files of another replica. "+
+			"Add a node, or give each replica a directory of its own with {{.Task.Slot}} in the volume's name")
+	}
+}
+
 // awaitLostServer holds a database whose files are on a network share while its former container may still run.
 // A node that is down may only be cut off from the managers, and still reach the share.
 func awaitLostServer(w *scheduler.Wanted, stackView reconciler.View, service swarm.Service) {

@@ -137,7 +137,7 @@ func volumeKeys() []Row {
 		honoured("volumes.*.driver_opts.device", ":/DIR, //SERVER/SHARE, or a host directory, which is subject to the same rules as a bind mount"),
 		warned("volumes.*.driver_opts.size", "has no effect: volume size is not limited"),
 		refused("volumes.*.driver_opts.*", "unknown option; the local driver supports type, o and device"),
-		honoured("volumes.*.external", "a volume created with `gitswarm volume create NAME`, or another stack's volume as STACK_VOLUME or STACK/VOLUME"),
+		honoured("volumes.*.external", "a volume created with `gitswarm volume create NAME`, or another stack's volume as STACK_VOLUME or STACK/VOLUME; the stack waits until it exists"),
 		honoured("volumes.*.external.name", ""),
 		honoured("volumes.*.labels.**", ""),
 		honoured("volumes.*.x-gitswarm", "gitswarm extensions for a volume"),

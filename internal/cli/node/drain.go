@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/url"
 	"slices"
@@ -39,7 +38,7 @@ func nodeDrainCommand(a *cli.App) *cobra.Command {
 			"it stays with its volume and is stopped until the node is activated. So is a service that looks like one.\n\n" +
 			"Before it drains the node, the command lists the volumes that move and the replicas that will be stopped.\n" +
 			"It also lists replicas that write to bind mounts, because their data stays on the node. On a terminal,\n" +
-			"the command then prompts for confirmation; otherwise it needs --yes only to leave data behind.",
+			"the command then prompts for confirmation; otherwise it only prints a warning.",
 		Example: "  gitswarm node drain w2 --wait\n  gitswarm node activate w2",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			body, query := map[string]any{"availability": swarm.NodeDrained}, url.Values{}
@@ -163,7 +162,7 @@ func confirmDrain(ctx context.Context, a *cli.App, nodes []string, query url.Val
 	if err != nil {
 		return nil, err
 	}
-	harmed, hidesData := 0, false
+	harmed := 0
 	for _, name := range nodes {
 		var node status.Node
 		if err := client.Get(ctx, "/v1/nodes/"+url.PathEscape(name), query, &node); err != nil {
@@ -171,8 +170,6 @@ func confirmDrain(ctx context.Context, a *cli.App, nodes []string, query url.Val
 		}
 		if found = append(found, node); node.Availability == "drained" {
 			node.MustStop = nil
-		} else if len(node.LeftBehind) > 0 {
-			hidesData = true
 		}
 		harmed += len(node.Moves) + len(node.MustStop) + len(node.LeftBehind) + len(node.Waits)
 		warn := func(what string, replicas []string) {
@@ -185,9 +182,6 @@ func confirmDrain(ctx context.Context, a *cli.App, nodes []string, query url.Val
 		warn("leaves these replicas running there until another node can take them", node.KeepRunning)
 		warn("has to wait for jobs, quorum groups or copies", node.Waits)
 		warn("leaves the data of these replicas on "+name, node.LeftBehind)
-	}
-	if hidesData && !yes && !a.Interactive() {
-		return nil, errors.New("nothing was drained, because replicas would start without their data, and there is no terminal to ask for confirmation; pass --yes")
 	}
 	if harmed > 0 && !yes && a.Interactive() && !a.Confirm("Drain anyway?") {
 		return nil, fmt.Errorf("nothing was drained")
