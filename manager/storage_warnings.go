@@ -24,8 +24,9 @@ func (c *candidate) warnOfSplitData(view *store.View) {
 		}
 	}
 	apart := func(a, b *swarm.Service) bool {
-		maySplit := a.Replicas > 1 || b.Replicas > 1 || !slices.Equal(a.Constraints, b.Constraints)
-		return maySplit && len(view.Nodes()) > 1 || status.RunApart(view.Tasks(c.found.Name), a.Name, b.Name)
+		fitsBoth := func(node swarm.Node) bool { return a.Fits(&node) && b.Fits(&node) }
+		excluded := !slices.Equal(a.Constraints, b.Constraints) && !slices.ContainsFunc(view.Nodes(), fitsBoth)
+		return excluded || status.RunApart(view.Tasks(c.found.Name), a.Name, b.Name)
 	}
 	for _, finding := range status.SharedPathWarnings(c.stack.WithoutPreStart(), apart) {
 		warn(finding.Service, "volumes", finding.Text)

@@ -56,15 +56,18 @@ func TestSharedHostPathColocatesOrWarns(t *testing.T) {
 		"near/compose.yaml": stackOfServices("", "a: volumes: ['/srv/media:/m:ro']", "b: volumes: ['/srv/media/new:/n']", "c: volumes: ['/srv/media/old:/o'], depends_on: [a]"),
 		"temp/compose.yaml": stackOfServices("", "a: volumes: ['/tmp/up:/u']", "b: volumes: ['/tmp/up:/u'] | replicas: 3"),
 		"many/compose.yaml": stackOfServices("", "a: volumes: ['/srv/up:/u']", "b: volumes: ['/srv/up:/u:ro'] | replicas: 3"),
+		"away/compose.yaml": stackOfServices("", "a: volumes: ['/srv/x:/u'] | placement: {constraints: [node.hostname==w1]}", "b: volumes: ['/srv/x:/u'] | placement: {constraints: [node.hostname==w2]}"),
 		"none/compose.yaml": stackOfServices("", "a: volumes: ['/srv/up:/u']", "b: volumes: ['/srv/up2:/u'] | replicas: 3"),
 	})
-	for stack, warned := range map[swarm.StackName]bool{"near": false, "many": true, "temp": true, "none": false} {
+	for stack, warned := range map[swarm.StackName]bool{"near": false, "many": false, "temp": false, "away": true, "none": false} {
 		if s.healthy(stack); s.hasWarning(stack, "share the host path") != warned {
 			t.Errorf("%s has warnings %+v", stack, s.record(stack).Warnings)
 		}
 	}
-	if on := replicas(s.config.Store.View(), "near"); len(on) != 1 {
-		t.Errorf("near runs on %v, want one node", on)
+	for _, stack := range []swarm.StackName{"near", "many", "temp"} {
+		if on := replicas(s.config.Store.View(), stack); len(on) != 1 {
+			t.Errorf("%s runs on %v, want one node", stack, on)
+		}
 	}
 }
 

@@ -22,7 +22,7 @@ func (t *trial) madeByReplica(w *Wanted) []swarm.KeptVolume {
 // withRoomForAll makes the first of the replicas that share a new volume prefer a node that has room for all of them.
 func (t *trial) withRoomForAll(w *Wanted) *Wanted {
 	reserves := w.Reservations.NanoCPUs > 0 || w.Reservations.Memory > 0
-	if w.Together < 2 || !reserves || w.Home != "" || len(t.made(w)) > 0 {
+	if w.Together < 2 || !reserves || w.Home != "" || t.near[w.Near] != "" || len(t.made(w)) > 0 {
 		return w
 	}
 	all, first := *w, *w
