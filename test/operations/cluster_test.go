@@ -46,6 +46,8 @@ type cluster interface {
 	hostDirs() []string
 	// dataDir returns the directory in which a node keeps its volumes and backups.
 	dataDir(node string) string
+	// noteWrite is called after a container on the node has written a row.
+	noteWrite(node string)
 	// newBucket returns an empty location that the nodes can reach.
 	newBucket(name string) *bucket
 	// restartDaemon stops a node's daemon cleanly, and starts it again after a pause.

@@ -16,6 +16,7 @@ import (
 	"strconv"
 	"strings"
 
+	"filippo.io/age"
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/gitswarm/gitswarm/manager/api"
@@ -327,14 +328,37 @@ func (w *world) readBackups(node string) (found []storedCopy) {
 	root := os.DirFS(filepath.Join(w.cluster.dataDir(node), "backups"))
 	names, _ := fs.Glob(root, "*/*/*")
 	for _, name := range names {
-		if id := path.Base(name); id == backupTime.FindString(id) {
+		if id := path.Base(name); id == backupTime.FindString(id) && !strings.HasPrefix(name, "_cluster/") {
 			content, _ := fs.ReadFile(root, name)
-			if rows, err := rowsInArchive(bytes.NewReader(content)); err == nil && len(content) > 0 {
+			if rows, complete := w.rowsInNodeBackup(content); complete {
 				found = append(found, storedCopy{swarm.VolumeID(path.Dir(name)).Shown(), dataCopy{kind: backup, id: id, place: node, rows: rows}})
 			}
 		}
 	}
 	return found
+}
+
+// rowsInNodeBackup reads a file backup from a node's disk. Only a binary without `backup key` may leave it unencrypted.
+func (w *world) rowsInNodeBackup(content []byte) (rows []string, complete bool) {
+	if rows, known := w.nodeBackups[string(content)]; known {
+		return rows, true
+	}
+	key, noKey := age.ParseX25519Identity(strings.TrimSpace(w.quietly("backup", "key").stdout))
+	rows, err := rowsInArchive(bytes.NewReader(content))
+	switch {
+	case noKey != nil:
+	case err == nil && len(content) > 0:
+		w.fail("secrecy", "a node can read a backup that it stores, with the rows %v", rows)
+	default:
+		var plain io.Reader
+		if plain, err = age.Decrypt(bytes.NewReader(content), key); err == nil {
+			rows, err = rowsInArchive(plain)
+		}
+	}
+	if complete = err == nil && len(content) > 0; complete {
+		w.nodeBackups[string(content)] = rows
+	}
+	return rows, complete
 }
 
 // rowsInArchive reads a file backup as zstd and tar do.

@@ -23,7 +23,7 @@ func list(text string) []string { return regexp.MustCompile(`,\s+`).Split(text, 
 
 // readOnly are the commands that change nothing, and those that only group others.
 var readOnly = list(`backup, stack, stack ls,
-	backup target, backup target key, backup target ls, cert ls, cert root, cluster inspect, context, context ls, doctor,
+	backup key, backup target, backup target key, backup target ls, cert ls, cert root, cluster inspect, context, context ls, doctor,
 	var, var get, var ls, events, stack history, image ls, image outdated, inspect, kv, kv export, kv get, kv ls, kv session ls, logs,
 	network, network check, network inspect, network ls, node, node inspect, node ls, node ps, notify ls, plan, policy ls, policy test,
 	port-forward, preview, preview inspect, preview ls, ps, registry, registry ls, route check, route ls, secret, secret ls, secret public-key,

@@ -309,6 +309,7 @@ func (w *world) writeRow(c container) {
 	if os.WriteFile(filepath.Join(c.dir, row), nil, 0o644) != nil {
 		return // the container has just ended, so the row was not acknowledged
 	}
+	w.cluster.noteWrite(c.node)
 	delete(w.data.abandoned, hostDirectory{c.volume, c.node})
 	l := w.data.ledgers[c.identity()]
 	if l == nil {

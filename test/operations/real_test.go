@@ -264,6 +264,9 @@ func (c *realCluster) hostDirs() (dirs []string) {
 
 func (c *realCluster) dataDir(node string) string { return filepath.Join(c.host(node).Dir, "data") }
 
+// noteWrite does nothing, because the kernel tells the daemon.
+func (*realCluster) noteWrite(string) {}
+
 func (c *realCluster) restartDaemon(node string, pause time.Duration) {
 	c.host(node).Stop()
 	time.Sleep(pause)

@@ -33,6 +33,7 @@ var (
 // volumeStore has all exported methods of the real volume store, so that a simulated node can embed it.
 type volumeStore interface {
 	Mount(c runtime.Container, root string) (dirs map[string]string, err error)
+	NoteWrite()
 
 	AsideCopies() (copies []swarm.AsideCopy, err error)
 	CheckUnused(ctx context.Context, id swarm.VolumeID) error
@@ -42,14 +43,16 @@ type volumeStore interface {
 	CreateVolume(id swarm.VolumeID) (path string, err error)
 	DiscardStaged(ctx context.Context, id swarm.VolumeID, restore string, stamp swarm.VolumeStamp) error
 	EachDataDir(visit func(kind swarm.DataKind, id swarm.VolumeID, dir string))
+	ExamineVolumes(ctx context.Context, id swarm.TaskID, implicit []swarm.Mount) (swarm.Writes, error)
+	FirstWrites() <-chan struct{}
 	ForgetAside(id swarm.VolumeID, name string) error
 	ForgetRetired(before time.Time) error
 	FreeAside(needed func(swarm.AsideCopy) bool) (deleted []swarm.AsideCopy, err error)
 	FreeSeeds(incoming int64) ([]swarm.AsideCopy, error)
+	HiddenFile(id swarm.TaskID) swarm.HiddenFile
 	InstallVolume(id swarm.VolumeID, dir string) error
 	KeepSeed(ctx context.Context, id swarm.VolumeID, restore, seed string) error
 	MeasureAside(ctx context.Context) error
-	MeasureLineage(ctx context.Context, id swarm.TaskID) (int64, error)
 	MeasureVolume(ctx context.Context, id swarm.VolumeID) (size, free int64, err error)
 	PackAside(ctx context.Context, id swarm.VolumeID, name string, to io.Writer) (swarm.Digest, error)
 	PackVolume(ctx context.Context, id swarm.VolumeID, to io.Writer, progress func(int64)) (swarm.Digest, error)
@@ -59,7 +62,6 @@ type volumeStore interface {
 	ReplaceVolume(ctx context.Context, id swarm.VolumeID, dir string) error
 	ReportVolumes() (swarm.VolumeReport, error)
 	RetireCopy(id swarm.VolumeID, dir string) error
-	RetireLineage(ctx context.Context, id swarm.TaskID) error
 	RetireVolume(ctx context.Context, id swarm.VolumeID) error
 	ScratchDir() (string, error)
 	SetAside(ctx context.Context, id swarm.VolumeID, name string) error

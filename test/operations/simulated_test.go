@@ -227,6 +227,8 @@ func (c *simulatedCluster) hostDirs() (dirs []string) {
 
 func (c *simulatedCluster) dataDir(node string) string { return c.node(node).dir }
 
+func (c *simulatedCluster) noteWrite(node string) { c.node(node).NoteWrite() }
+
 func (c *simulatedCluster) node(name string) *simulatedNode {
 	var i int
 	fmt.Sscanf(name, "n%d", &i)

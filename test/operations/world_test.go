@@ -33,6 +33,7 @@ type world struct {
 	buckets       map[string]*bucket // by the name of their target
 	targets       map[string]bool    // those that the cluster has now
 	defaultTarget string
+	nodeBackups   map[string][]string // the rows in each file that a node has stored, by its content
 
 	managers int
 	forge    *forge // nil if the repository is a local one
@@ -118,7 +119,7 @@ func newWorld(c cluster, dir, header string, p pace) *world {
 		zones: map[string]string{}, groups: map[string]string{}, checks: checkCounts{}, stoppedHealthy: map[string]bool{},
 		parents: map[string]string{}, outcomes: map[string]string{}, planned: map[string]stack{},
 		buckets: map[string]*bucket{}, targets: map[string]bool{}, dataGrants: map[string]bool{}, storedAs: map[string]string{},
-		withdrawn: map[string]bool{}, managers: managersOf(header), visitor: startVisitor(c, nil, nil),
+		nodeBackups: map[string][]string{}, withdrawn: map[string]bool{}, managers: managersOf(header), visitor: startVisitor(c, nil, nil),
 	}
 	w.nodes, w.local = parseHeader(header)
 	if hasPreviews(header) {
