@@ -52,6 +52,7 @@ type volumeStore interface {
 	HiddenFile(id swarm.TaskID) swarm.HiddenFile
 	InstallVolume(id swarm.VolumeID, dir string) error
 	KeepSeed(ctx context.Context, id swarm.VolumeID, restore, seed string) error
+	LineageDir(id swarm.TaskID) string
 	MeasureAside(ctx context.Context) error
 	MeasureVolume(ctx context.Context, id swarm.VolumeID) (size, free int64, err error)
 	PackAside(ctx context.Context, id swarm.VolumeID, name string, to io.Writer) (swarm.Digest, error)
@@ -78,8 +79,10 @@ type volumeStore interface {
 func newVolumeStore(dir string, list func(context.Context) ([]runtime.Observed, error)) volumeStore {
 	store, err := openVolumeStore(dir, list)
 	must(err)
-	if reflect.TypeOf(store).NumMethod() != reflect.TypeFor[volumeStore]().NumMethod() {
-		panic("the methods of the runtime's volume store have changed: update the interface volumeStore")
+	for method := range reflect.TypeOf(store).Methods() {
+		if _, listed := reflect.TypeFor[volumeStore]().MethodByName(method.Name); !listed {
+			panic("add the method " + method.Name + " of the runtime's volume store to the interface volumeStore")
+		}
 	}
 	return store.(volumeStore)
 }
