@@ -9,7 +9,7 @@ import (
 	"github.com/gitswarm/gitswarm/manager/forge"
 	"github.com/gitswarm/gitswarm/manager/internal/builds"
 	"github.com/gitswarm/gitswarm/manager/internal/clusterimages"
-	"github.com/gitswarm/gitswarm/manager/internal/imageupdate"
+	"github.com/gitswarm/gitswarm/manager/internal/recoverypoint"
 	"github.com/gitswarm/gitswarm/manager/internal/standby"
 	"github.com/gitswarm/gitswarm/manager/internal/traffic"
 	"github.com/gitswarm/gitswarm/manager/internal/usagequery"
@@ -57,12 +57,12 @@ type forges interface {
 }
 
 var (
-	_ forges              = (*feedback.Reviewer)(nil)
-	_ imageupdate.Backups = (*volumebackup.Controller)(nil)
+	_ forges                = (*feedback.Reviewer)(nil)
+	_ recoverypoint.Backups = (*volumebackup.Controller)(nil)
 )
 
-func adaptForImageUpdates(c Config) (backups imageupdate.Backups, f forges) {
-	backups, _ = c.Backups.(imageupdate.Backups)
+func adaptForImageUpdates(c Config) (backups recoverypoint.Backups, f forges) {
+	backups, _ = c.Backups.(recoverypoint.Backups)
 	f, _ = c.Reviews.(forges)
 	return backups, f
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/gitswarm/gitswarm/manager/forge"
 	"github.com/gitswarm/gitswarm/manager/internal/imageupdate"
 	"github.com/gitswarm/gitswarm/manager/internal/imageupdate/versions"
+	"github.com/gitswarm/gitswarm/manager/internal/recoverypoint"
 	"github.com/gitswarm/gitswarm/manager/sources"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/reconciler"
@@ -24,7 +25,7 @@ import (
 // imageUpdates holds the parts of a manager that implement x-gitswarm.update.
 type imageUpdates struct {
 	controller *imageupdate.Controller
-	gate       imageupdate.BackupGate
+	gate       recoverypoint.BackupGate
 	forges     forges
 }
 
@@ -54,7 +55,7 @@ func (a *advancer) awaitBackups(ctx context.Context, view *store.View, stack *re
 
 // pollBackups returns when to reconcile a stack that waits for backups and is otherwise due at askAt.
 func pollBackups(askAt, now time.Time) time.Time {
-	if poll := now.Add(imageupdate.BackupPoll); askAt.IsZero() || poll.Before(askAt) {
+	if poll := now.Add(recoverypoint.BackupPoll); askAt.IsZero() || poll.Before(askAt) {
 		return poll
 	}
 	return askAt
@@ -78,7 +79,7 @@ func (p *planner) planRecoveryPoints(ctx context.Context, stack reconciler.View,
 }
 
 // stoppedFor returns the services of a running stack that stop for a recovery point, because it is a file backup.
-func stoppedFor(point versions.Point, name swarm.StackName, running *swarm.Stack) []string {
+func stoppedFor(point recoverypoint.Point, name swarm.StackName, running *swarm.Stack) []string {
 	for _, s := range running.Services {
 		if s.Backup != nil && !s.Backup.Dumps() && !point.Free && swarm.NewVolumeID(name, s.Backup.Volume) == point.Volume {
 			return volumeUsers(running, s.Backup.Volume)

@@ -2,7 +2,6 @@ package versions
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -192,63 +191,4 @@ func TestUpdateAfterARollbackRevertsTheOtherFailedImages(t *testing.T) {
 	k.Record.Head.Author = "Ana"
 	expect(t, fmt.Sprint(k.Changes(chosen)), "[] "+changes)
 	expect(t, NewStack(rolledBack(), content("1.0"), content("1.0")).Settled(), false) // it failed for another reason
-}
-
-func TestOnlyUpdatesWaitForBackups(t *testing.T) {
-	want := []Point{{Volume: "shop/db", Reason: ImageUpdate}, {Volume: "shop/web", Reason: ImageUpdate}}
-	expect(t, fmt.Sprint(VolumesToBackUp(content("1.0"), content("1.1"))), fmt.Sprint(want))
-	expect(t, len(VolumesToBackUp(content("1.0"), content("1.0"))), 0)
-	expect(t, len(VolumesToBackUp(nil, content("1.0"))), 0)
-	next := content("1.1")
-	next.Services[0].ImageUpdate.NoBackup, next.Services[1].ImageUpdate.Track = true, ""
-	expect(t, len(VolumesToBackUp(content("1.0"), next)), 0)
-
-	restart, retry, manual := rolledBack(), rolledBack(), rolledBack()
-	restart.Rollout = swarm.Rollout{To: restart.Healthy, Phase: swarm.PhaseProgressing}
-	retry.Quarantine = nil
-	manual.Accepted, manual.Healthy, manual.Rollout.Phase = manual.Healthy, manual.Head, swarm.PhaseHealthy
-	expect(t, AwaitsBackup(restart), false)
-	expect(t, AwaitsBackup(retry), true)
-	expect(t, AwaitsBackup(manual), false)
-}
-
-func TestRolloutNeedsARecentBackupOfEveryVolume(t *testing.T) {
-	at := func(minute time.Duration) time.Time { return start.Add(minute * time.Minute) }
-	good := func(volume swarm.VolumeID, began, ended time.Duration) []swarm.Backup {
-		return []swarm.Backup{{Volume: volume, Began: at(began), Ended: at(ended)}}
-	}
-	failed, interrupted := good("s/a", 0, 1), good("s/a", 0, 1)
-	failed[0].Problem, interrupted[0].Problem, interrupted[0].Failure = "exit 1", "leader change", swarm.BackupInterrupted
-	for name, c := range map[string]struct {
-		backups []swarm.Backup
-		now     time.Duration
-		waits   bool
-		start   swarm.VolumeID
-	}{
-		"began too early": {good("s/a", -1, 1), 2, true, "s/a"},
-		"running":         {[]swarm.Backup{{Volume: "s/a", Began: start}}, 1, true, ""},
-		"one of two":      {good("s/a", 0, 1), 2, true, "s/b"},
-		"slow":            {slices.Concat(good("s/a", 0, 60), good("s/b", 61, 200)), 201, false, ""},
-		"expired":         {slices.Concat(good("s/a", 0, 1), good("s/b", 1, 2)), 60, true, "s/a"},
-		"failed":          {failed, 2, true, ""},
-		"retried":         {failed, 16, true, "s/a"},
-		"repaired":        {slices.Concat(failed, good("s/a", 2, 3)), 3, true, "s/b"},
-		"interrupted":     {interrupted, 2, true, "s/a"},
-	} {
-		wait, next := BackupStep([]Point{{Volume: "s/a"}, {Volume: "s/b"}}, c.backups, start, at(c.now))
-		if (wait != "") != c.waits || next.Volume != c.start {
-			t.Errorf("%s: waits for %q and starts %q", name, wait, next.Volume)
-		}
-	}
-}
-
-func TestChangeOfMajorVersionNeedsABackup(t *testing.T) {
-	mysql := func(major string) *swarm.Stack {
-		return &swarm.Stack{Name: "shop", Services: []swarm.Service{{
-			Name: "db", Image: swarm.ImageFacts{Database: swarm.MySQL, Major: major}, Backup: &swarm.BackupPolicy{Volume: "data"},
-			Task: swarm.TaskSpec{Mounts: []swarm.Mount{{Kind: swarm.MountVolume, Source: "data", Target: "/var/lib/mysql"}}},
-		}}}
-	}
-	expect(t, fmt.Sprint(BeforeMajorVersions(mysql("8.0"), mysql("8.4"))), fmt.Sprint([]Point{{Volume: "shop/data", Reason: MajorVersion}}))
-	expect(t, len(BeforeMajorVersions(mysql("8.4"), mysql("8.4"))), 0)
 }

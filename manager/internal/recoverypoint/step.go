@@ -1,4 +1,4 @@
-package versions
+package recoverypoint
 
 import (
 	"cmp"
@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/dbupgrade"
+	"github.com/gitswarm/gitswarm/manager/internal/imageupdate/versions"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -71,7 +72,7 @@ func BeforeMajorVersions(running, next *swarm.Stack) (points []Point) {
 // wrote the commit, because a merge or squash does not preserve that.
 func VolumesToBackUp(running, next *swarm.Stack) (points []Point) {
 	if next == nil || !slices.ContainsFunc(next.Services, func(s swarm.Service) bool {
-		if !Tracked(s) || s.ImageUpdate.NoBackup {
+		if !versions.Tracked(s) || s.ImageUpdate.NoBackup {
 			return false
 		}
 		old, existed := running.Service(s.Name)
@@ -97,6 +98,10 @@ func AwaitsBackup(r swarm.StackRecord) bool {
 		r.Rollout.Phase == swarm.PhaseRolledBack // a retry
 	rollback := quarantined(r, r.Healthy.Content) || r.Head.Content != r.Accepted.Content && quarantined(r, r.Head.Content)
 	return pending && !rollback && !r.Frozen()
+}
+
+func quarantined(record swarm.StackRecord, content swarm.Digest) bool {
+	return slices.ContainsFunc(record.Quarantine, func(q swarm.Quarantined) bool { return q.Content == content })
 }
 
 // Continues reports whether a stack's rollout would go on with replicas that an earlier one has left. It is too

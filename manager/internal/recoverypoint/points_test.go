@@ -1,4 +1,4 @@
-package imageupdate
+package recoverypoint
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package imageupdate
+package recoverypoint
 
 import (
 	"context"
@@ -8,7 +8,6 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/continuous"
 	"github.com/gitswarm/gitswarm/internal/copies"
-	"github.com/gitswarm/gitswarm/manager/internal/imageupdate/versions"
 	"github.com/gitswarm/gitswarm/manager/internal/migration"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/placement"
@@ -24,14 +23,14 @@ const maxUploadAge = 3 * time.Minute
 
 // RecoveryPoints returns the recovery points that must exist before a stack's accepted content is rolled
 // out, sorted by volume. A first deployment and a preview need none.
-func (g *BackupGate) RecoveryPoints(ctx context.Context, view *store.View, stack reconciler.View, now time.Time) ([]versions.Point, error) {
+func (g *BackupGate) RecoveryPoints(ctx context.Context, view *store.View, stack reconciler.View, now time.Time) ([]Point, error) {
 	if stack.Record.Preview != nil {
 		return nil, nil
 	}
 	points, err := g.beforeMigrations(ctx, view, stack)
-	points = versions.Merge(points,
-		versions.BeforeMajorVersions(stack.Healthy, stack.Accepted), versions.VolumesToBackUp(stack.Healthy, stack.Accepted))
-	points = slices.DeleteFunc(points, func(p versions.Point) bool {
+	points = Merge(points,
+		BeforeMajorVersions(stack.Healthy, stack.Accepted), VolumesToBackUp(stack.Healthy, stack.Accepted))
+	points = slices.DeleteFunc(points, func(p Point) bool {
 		kept, _ := placement.VolumesNamed(view, p.Volume)
 		neverHadData := len(kept) == 0 && len(copies.Of(p.Volume, view.DataState(p.Volume)).OfKind(copies.Backup)) == 0
 		return neverHadData
@@ -44,13 +43,13 @@ func (g *BackupGate) RecoveryPoints(ctx context.Context, view *store.View, stack
 
 // beforeMigrations returns a point for each volume with before_migrations, in any stack, that the
 // migrations of a stack's rollout may change.
-func (g *BackupGate) beforeMigrations(ctx context.Context, view *store.View, stack reconciler.View) (points []versions.Point, err error) {
+func (g *BackupGate) beforeMigrations(ctx context.Context, view *store.View, stack reconciler.View) (points []Point, err error) {
 	changed := migration.Changed(stack.Healthy, stack.Accepted)
 	if len(changed) == 0 {
 		return nil, nil
 	}
 	scope := migration.Scope{Stack: stack.Record.Name, Migrations: migration.Planned(changed, reconciler.Diff(stack)), Networks: view.Networks()}
-	points = slices.DeleteFunc(optedIn(scope, scope.Stack, stack.Accepted), func(p versions.Point) bool {
+	points = slices.DeleteFunc(optedIn(scope, scope.Stack, stack.Accepted), func(p Point) bool {
 		return !uses(stack.Healthy, scope.Stack, p.Volume) // a backup needs a service that runs
 	})
 	for other := range view.EachStack() {
@@ -68,12 +67,12 @@ func (g *BackupGate) beforeMigrations(ctx context.Context, view *store.View, sta
 }
 
 // optedIn returns a point for each of a stack's volumes in scope that has before_migrations.
-func optedIn(scope migration.Scope, name swarm.StackName, content *swarm.Stack) (points []versions.Point) {
+func optedIn(scope migration.Scope, name swarm.StackName, content *swarm.Stack) (points []Point) {
 	for _, s := range content.Services {
 		if s.Backup == nil || !s.Backup.BeforeMigrations {
 			continue
 		}
-		if p := versions.PointOf(name, *s.Backup, versions.Migration); slices.Contains(scope.Volumes(name, content), p.Volume) {
+		if p := PointOf(name, *s.Backup, Migration); slices.Contains(scope.Volumes(name, content), p.Volume) {
 			points = append(points, p)
 		}
 	}

@@ -1,4 +1,6 @@
-package imageupdate
+// Package recoverypoint holds a rollout that may change data for good until that data has a recovery point.
+// It asks for backups, and package volumebackup makes them. See DESIGN.md.
+package recoverypoint
 
 import (
 	"context"
@@ -8,7 +10,6 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
-	"github.com/gitswarm/gitswarm/manager/internal/imageupdate/versions"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/reconciler"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -43,7 +44,7 @@ type attempt struct {
 // Hold adds an obstacle while a stack's rollout must wait, and reports whether it did. It starts the backups in the
 // background. Call it only if nothing else holds the rollout, so that the backups are as recent as possible.
 func (g *BackupGate) Hold(ctx context.Context, view *store.View, stack *reconciler.View, now time.Time) bool {
-	if g.Backups == nil || !versions.AwaitsBackup(stack.Record) {
+	if g.Backups == nil || !AwaitsBackup(stack.Record) {
 		return false
 	}
 	points, err := g.RecoveryPoints(ctx, view, *stack, now)
@@ -51,32 +52,32 @@ func (g *BackupGate) Hold(ctx context.Context, view *store.View, stack *reconcil
 		stack.Obstacles, stack.Barred = []string{"cannot tell which volumes to back up before the migration: " + err.Error()}, true
 		return true
 	}
-	points = slices.DeleteFunc(points, func(p versions.Point) bool {
-		return p.Free || p.Reason != versions.Migration && versions.Continues(stack.Record)
+	points = slices.DeleteFunc(points, func(p Point) bool {
+		return p.Free || p.Reason != Migration && Continues(stack.Record)
 	})
 	reason := g.backUp(ctx, view, *stack, points, now)
 	if reason != "" {
 		stack.Obstacles = []string{reason}
-		stack.Barred = slices.ContainsFunc(points, func(p versions.Point) bool { return p.Reason == versions.Migration })
+		stack.Barred = slices.ContainsFunc(points, func(p Point) bool { return p.Reason == Migration })
 	}
 	return reason != ""
 }
 
 // backUp starts the next backup that the points need, and returns why the rollout must wait, or "".
-func (g *BackupGate) backUp(ctx context.Context, view *store.View, stack reconciler.View, points []versions.Point, now time.Time) string {
+func (g *BackupGate) backUp(ctx context.Context, view *store.View, stack reconciler.View, points []Point, now time.Time) string {
 	rollout := stack.Record.Rollout
 	if rollout.To.Content != stack.Record.Accepted.Content || rollout.Phase != swarm.PhaseWaiting {
-		wait, _ := versions.BackupStep(points, nil, now, now) // the rollout must be recorded first
+		wait, _ := BackupStep(points, nil, now, now) // the rollout must be recorded first
 		return wait
 	}
 	var backups []swarm.Backup
 	for _, p := range points {
 		backups = append(backups, completeRounds(view.DataState(p.Volume), stack, p.Volume, view.VolumeOwner(p.Volume))...)
 	}
-	wait, start := versions.BackupStep(points, backups, rollout.Began, now)
+	wait, start := BackupStep(points, backups, rollout.Began, now)
 	if start.Volume != "" {
 		if err := g.begin(ctx, start.Volume, start.Reason, rollout.ID); err != nil {
-			return versions.BackupFailed(start, err.Error())
+			return BackupFailed(start, err.Error())
 		}
 	}
 	return wait
@@ -111,7 +112,7 @@ func completeRounds(state copies.State, stack reconciler.View, volume swarm.Volu
 }
 
 // begin starts a backup unless that was just tried, and returns why the last attempt could not start.
-func (g *BackupGate) begin(ctx context.Context, volume swarm.VolumeID, reason versions.Reason, rollout uint64) error {
+func (g *BackupGate) begin(ctx context.Context, volume swarm.VolumeID, reason Reason, rollout uint64) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	last, tried := g.attempts[volume]
