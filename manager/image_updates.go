@@ -78,10 +78,12 @@ func (p *planner) planRecoveryPoints(ctx context.Context, stack reconciler.View,
 	plan.Plan.Steps = slices.Insert(plan.Plan.Steps, 0, steps...)
 }
 
-// stoppedFor returns the services of a running stack that stop for a recovery point, because it is a file backup.
+// stoppedFor returns the services of a running stack that stop for a recovery point, because it asks for them by name
+// and archives files on a schedule of its own.
 func stoppedFor(point recoverypoint.Point, name swarm.StackName, running *swarm.Stack) []string {
 	for _, s := range running.Services {
-		if s.Backup != nil && !s.Backup.Dumps() && !point.Free && swarm.NewVolumeID(name, s.Backup.Volume) == point.Volume {
+		stops := s.Backup != nil && s.Backup.BeforeMigrations && s.Backup.Schedule != "" && !s.Backup.Dumps()
+		if stops && !point.Free && swarm.NewVolumeID(name, s.Backup.Volume) == point.Volume {
 			return volumeUsers(running, s.Backup.Volume)
 		}
 	}

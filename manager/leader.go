@@ -179,7 +179,7 @@ func (a *advancer) advance(ctx context.Context, view *store.View, name swarm.Sta
 	}
 	upgrades := a.holdForVersions(ctx, view, &stack)    // images that cannot read their data
 	readAt := a.awaitBuckets(ctx, view, &stack, now)    // before a volume starts empty
-	backingUp := a.awaitBackups(ctx, view, &stack, now) // before an image update or a migration
+	backingUp := a.awaitBackups(ctx, view, &stack, now) // before a migration or a new major version
 	a.requestUpgrades(ctx, &stack, upgrades)
 
 	decision, seeded, err := a.decide(ctx, view, stack, now) // reconciler.Advance

@@ -39,7 +39,7 @@ func (c *candidate) backupStops() (warnings []swarm.Finding) {
 	stack := c.stack.WithoutPreStart()
 	for _, service := range stack.Services {
 		policy := service.Backup
-		if policy == nil || policy.Dumps() {
+		if policy == nil || policy.Dumps() || policy.Schedule == "" {
 			continue
 		}
 		users := volumeUsers(stack, policy.Volume)

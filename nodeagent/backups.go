@@ -25,6 +25,13 @@ func (a *Agent) serveBackup(ctx context.Context, up wire.Attached, request swarm
 		return sendContent(send, func(to io.Writer) (swarm.Digest, error) { return a.listAside(request.Volume, to) })
 	case swarm.PackInUse:
 		return sendContent(send, func(to io.Writer) (swarm.Digest, error) { return a.packInUse(ctx, request.Volume, to) })
+	case swarm.PackLive:
+		return sendContent(send, func(to io.Writer) (swarm.Digest, error) { return a.packLive(ctx, request.Volume, to) })
+	case swarm.FindFiles:
+		var found bool
+		if found, err = a.hasFiles(request.Volume); found {
+			return send(swarm.VolumeFrame{Size: 1})
+		}
 	case swarm.PackCopy:
 		return sendContent(send, func(to io.Writer) (swarm.Digest, error) { return a.packCopy(ctx, request.Volume, request.ID, to) })
 	case swarm.StoreManifest:

@@ -81,7 +81,11 @@ func (c *offsiteCall) upload(ctx context.Context, write func(io.Writer) error) (
 
 func (c *offsiteCall) uploadFiles(ctx context.Context) error {
 	return c.upload(ctx, func(to io.Writer) (err error) {
-		c.response.Tree, err = c.agent.runtime.PackVolume(ctx, c.request.Backup.Volume, to, nil)
+		if backup := c.request.Backup; backup.Live {
+			c.response.Tree, err = c.agent.packLive(ctx, backup.Volume, to)
+		} else {
+			c.response.Tree, err = c.agent.runtime.PackVolume(ctx, backup.Volume, to, nil)
+		}
 		return err
 	})
 }

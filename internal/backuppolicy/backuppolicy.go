@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/dbserver"
@@ -64,6 +65,22 @@ func Of(settings *swarm.ClusterSettings, stack *swarm.StackRecord, services []sw
 		if p.Backup.Continuous == 0 && !optOut.Continuous && !settings.Local && canFollowLog(&p.Service) {
 			p.Backup.Continuous, p.OptionalLog = Continuous, true
 		}
+	}
+	for _, p := range policies {
+		policies = append(policies, ofOtherReplicas(stack, p)...)
+	}
+	return policies
+}
+
+// ofOtherReplicas repeats the policy of the first replica's implicit volume for those of the other replicas.
+func ofOtherReplicas(stack *swarm.StackRecord, first Policy) (policies []Policy) {
+	implicit := func(m swarm.Mount) bool { return m.Implicit != 0 && written(stack.Name, m) == first.Volume }
+	at := slices.IndexFunc(first.Task.Mounts, implicit)
+	for slot := 2; at >= 0 && slot <= max(first.Replicas, stack.Scale[first.Name]); slot++ {
+		p := first
+		p.Service, p.Backup = first.Replica(slot), new(*first.Backup)
+		p.Backup.Volume, p.Volume = p.Task.Mounts[at].Source, written(stack.Name, p.Task.Mounts[at])
+		policies = append(policies, p)
 	}
 	return policies
 }
@@ -144,6 +161,9 @@ func MainUser(stack swarm.StackName, services []swarm.Service, volume swarm.Volu
 	best := -1
 	for i := range services {
 		s, rank := &services[i], 0
+		if main != nil && !s.Task.MountsVolume(stack, volume) {
+			continue
+		}
 		writer := s.PreStart == nil && writes(stack, s, volume)
 		awaited := slices.ContainsFunc(services, func(other swarm.Service) bool {
 			return slices.ContainsFunc(other.DependsOn, func(d swarm.Dependency) bool {
@@ -179,6 +199,15 @@ func DumpType(stack swarm.StackName, service *swarm.Service, volume swarm.Volume
 		return server.Type
 	}
 	return ""
+}
+
+// PrefersFiles reports whether a snapshot of a server's files is a better backup than its dump. Only a replica
+// set of MongoDB can be dumped consistently while it is written to.
+func PrefersFiles(s *swarm.Service) bool {
+	mayReplicate := func(arg string) bool {
+		return strings.Contains(arg, "--replSet") || strings.Contains(arg, "--config") || arg == "-f"
+	}
+	return s.Backup.Type == swarm.MongoDB && !slices.ContainsFunc(slices.Concat(s.Task.Entrypoint, s.Task.Command), mayReplicate)
 }
 
 // canFollowLog reports whether the definition of a service allows continuous backups. Its server may still refuse.

@@ -57,6 +57,10 @@ func TestEachWrittenVolumeGetsOnePolicy(t *testing.T) {
 		{"replicated servers", []swarm.Service{postgres(func(s *swarm.Service) { s.Replicas = 3 })}, files},
 		{"another volume of a server", []swarm.Service{service("db", "postgres:17", "data", "/dumps")}, files},
 		{"an old server", []swarm.Service{postgres(func(s *swarm.Service) { s.Image.Major = "12" })}, "shop/data by db postgres @daily automatic points"},
+		{"implicit volumes", []swarm.Service{service("web", "shop:1", "web.srv", "/srv", func(s *swarm.Service) {
+			s.Replicas, s.Task.Mounts[0].Implicit = 2, swarm.ImplicitImage
+		})}, "shop/web.srv by web @daily automatic points; shop/web.srv.2 by web @daily automatic points"},
+		{"a client with the usual mount", []swarm.Service{service("db", "busybox", "data", "/var/lib/mysql")}, files},
 		{"a reader", []swarm.Service{postgres(func(s *swarm.Service) { s.Task.Mounts[0].ReadOnly = true })}, ""},
 		{"a global service", []swarm.Service{postgres(func(s *swarm.Service) { s.Mode = swarm.Global })}, "shop/data by db automatic"},
 		{"backup: false on any writer", []swarm.Service{web, postgres(without(swarm.BackupOptOut{All: true}))}, ""},

@@ -112,8 +112,8 @@ func (c Change) Warning() string {
 	case c.Service.Image.Database == swarm.Postgres:
 		return text + "only a single replica on a named volume is upgraded automatically; " +
 			"deploy a second database, and restore a dump into it"
-	case c.Service.Backup == nil:
-		return text + "the old version may not start on the data afterwards; add x-gitswarm.backup in an earlier commit"
+	case c.Service.BackupOptOut.All || c.Service.BackupOptOut.RecoveryPoints:
+		return text + "the old version may not start on the data afterwards; its recovery point is turned off, so run `gitswarm volume backup` first"
 	}
 	return text + "the old version may not start on the data afterwards; read the database's upgrade notes"
 }

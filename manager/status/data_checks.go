@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/continuous"
 	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/dbupgrade"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -81,15 +82,20 @@ func (p *protected) checks() []DataCheck {
 		all = append(all, c)
 	}
 	add(CheckRestore, p.checkRestore())
-	if len(p.backedUpBy) > 0 {
+	if len(p.backedUpBy) > 0 && !p.automatic { // see defaultBackupNotes
 		add(CheckBackup, p.checkParts((*protected).checkLastBackup))
 		add(CheckBackupSchedule, p.checkParts((*protected).checkSchedule))
 		add(CheckUpload, p.checkParts((*protected).checkUpload))
 		add(CheckBackupLocation, p.checkParts((*protected).checkPlace))
 		add(CheckDrill, p.checkPolicies(p.checkDrill))
 	}
-	if at := slices.IndexFunc(p.backedUpBy, isContinuous); at >= 0 {
-		add(CheckContinuous, p.checkContinuous(p.backedUpBy[at]))
+	if at := slices.IndexFunc(p.backedUpBy, isContinuous); p.wantsContinuous() {
+		_, works := p.lastWindow(func(w continuous.Window) bool { return w.Ending == continuous.Open && len(w.Bases) > 0 })
+		if works || !p.optionalLog { // a default lapses if the server no longer supports it
+			add(CheckContinuous, p.checkContinuous(p.backedUpBy[at]))
+		} else {
+			add(CheckContinuous, DataCheck{Event: swarm.NewsHealthy, Silent: true})
+		}
 		add(CheckWindows, p.checkWindows())
 		add(CheckWindowDrill, p.checkWindowDrill())
 	}
@@ -135,7 +141,7 @@ func (s Snapshot) dataProblems() []Problem {
 			found = append(found, problem)
 		}
 	}
-	return append(found, s.windowWarnings()...)
+	return slices.Concat(found, s.windowWarnings(), s.defaultBackupNotes())
 }
 
 // lastRestore returns the volume's most recent restore, ignoring drills.

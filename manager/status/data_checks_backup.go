@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/backuppolicy"
 	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -152,7 +153,9 @@ func (p *protected) checkSchedule(of series) DataCheck {
 	if exists && !p.overdue(of, good.Began, good.Ended.Sub(good.Began), false) {
 		return passed
 	}
-	since := p.configuredSince(of.service, func(s swarm.Service) bool { return s.Backup != nil && s.Backup.Schedule == of.policy.Schedule })
+	since := p.configuredSince(of.service, func(s swarm.Service) bool {
+		return s.Backup == nil && p.automatic || s.Backup != nil && cmp.Or(s.Backup.Schedule, backuppolicy.Schedule) == of.policy.Schedule
+	})
 	since = latest(since, p.stack.Stop.Started)
 	if !exists {
 		since = latest(since, p.volume.Created)

@@ -101,7 +101,7 @@ func TestDataChecks(t *testing.T) {
 			b := e.backup(h)
 			b.Node, b.Offsite = "", swarm.OffsiteCopy{Target: "s3", Uploaded: noon}
 		}, "backup-overdue", "overdue"},
-		"manual only": {func(e *estate) { e.db().Backup.Schedule = "" }, "", ""},
+		"no schedule": {func(e *estate) { e.db().Backup.Schedule = "" }, "backup-overdue", `schedule "@daily"`},
 		"policy just added": {func(e *estate) {
 			policy := e.db().Backup
 			e.db().Backup = nil

@@ -52,7 +52,7 @@ func (s Snapshot) migrationProblem(r swarm.StackRecord, e swarm.Ended, step stri
 	if canRestoreBefore(s.copiesOf(volume), touched) {
 		problem.Action = action(viewVolume, "volume restore", s.shown(volume), "--before", name)
 	} else {
-		problem.Text += "; it has no backup from before (for next time, set before_migrations or continuous in x-gitswarm.backup)"
+		problem.Text += "; it has no backup from before"
 	}
 	return problem
 }

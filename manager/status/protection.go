@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/backuppolicy"
+	"github.com/gitswarm/gitswarm/internal/continuous"
 	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -21,7 +23,7 @@ type Protection struct {
 	Window          *RecoveryWindow `json:"window,omitempty" doc:"usable recovery window with the newest data"`
 	WantsContinuous bool            `json:"wantsContinuous,omitempty" doc:"a service configures continuous backups for the volume"`
 
-	WantsBackup   bool       `json:"wantsBackup,omitempty" doc:"a service configures backups for the volume"`
+	WantsBackup   bool       `json:"wantsBackup,omitempty" doc:"a service configures backups for the volume, or it has default backups"`
 	WantsStandby  bool       `json:"wantsStandby,omitempty" doc:"a service configures a standby copy for the volume"`
 	Verified      *time.Time `json:"verified,omitempty" doc:"when a backup last passed a restore drill or was restored"`
 	NeverRestored bool       `json:"neverRestored,omitempty" doc:"the volume has a backup, but no drill or restore has succeeded yet"`
@@ -53,8 +55,10 @@ type protected struct {
 
 	listed copies.List // see list
 
-	backedUpBy []swarm.Service // services whose backup policy names the volume
+	backedUpBy []swarm.Service // services that back the volume up, with the policy that applies
 	standbyOf  []swarm.Service // services that mount the volume and have a standby policy
+
+	automatic, optionalLog bool // see backuppolicy.Policy
 }
 
 // list returns all copies of the volume. They are computed on first use.
@@ -66,7 +70,7 @@ func (p *protected) list() copies.List {
 }
 
 // protectedVolumes returns the volumes, sorted by ID, for which the running revision of a stack
-// configures backups or a standby copy, and those that are restored for one of its services.
+// has backups or a standby copy, and those that are restored for one of its services.
 func (s Snapshot) protectedVolumes(r swarm.StackRecord) []*protected {
 	if r.Removing {
 		return nil
@@ -80,11 +84,14 @@ func (s Snapshot) protectedVolumes(r swarm.StackRecord) []*protected {
 		return all[i]
 	}
 	if content, _ := s.ContentOf(Target(r)); content != nil {
-		for _, service := range content.Services {
-			if service.Backup != nil {
-				p := find(swarm.NewVolumeID(r.Name, service.Backup.Volume))
-				p.backedUpBy = append(p.backedUpBy, service)
+		for _, policy := range backuppolicy.Of(&s.cluster.Settings, &r, content.Services) {
+			if !policy.Declared && !s.coversByDefault(r.Name, policy.Volume) {
+				continue
 			}
+			p := find(policy.Volume)
+			p.backedUpBy, p.automatic, p.optionalLog = append(p.backedUpBy, policy.Service), policy.Automatic, policy.OptionalLog
+		}
+		for _, service := range content.Services {
 			if service.Standby == nil {
 				continue
 			}
@@ -100,6 +107,26 @@ func (s Snapshot) protectedVolumes(r swarm.StackRecord) []*protected {
 		}
 	}
 	return all
+}
+
+// coversByDefault reports whether a stack's default policy for a volume matters: the volume exists, and it is not
+// another stack that backs it up.
+func (s Snapshot) coversByDefault(stack swarm.StackName, id swarm.VolumeID) bool {
+	if backups := s.backupsOf(id); len(backups) > 0 && s.owner(id) != stack {
+		return backups[len(backups)-1].Service.Stack() == stack
+	}
+	return s.owner(id) == stack && len(s.recordsOf(id)) > 0
+}
+
+// wantsContinuous reports whether the volume is meant to have continuous backups. As a default, they count only
+// once they have worked.
+func (p *protected) wantsContinuous() bool {
+	at := slices.IndexFunc(p.backedUpBy, isContinuous)
+	if at < 0 || !p.optionalLog {
+		return at >= 0
+	}
+	_, worked := p.lastWindow(func(w continuous.Window) bool { return len(w.Bases) > 0 })
+	return worked && p.canUpload(*p.backedUpBy[at].Backup)
 }
 
 // namedVolumes returns the node-local named volumes that a service mounts, or only those that it
@@ -194,10 +221,10 @@ func (p Protection) applies() bool { return p.WantsBackup || p.WantsStandby || p
 func (p *protected) view() Protection {
 	backups := completed(p.list())
 	view := Protection{
-		Volume: p.shown(p.id), WantsBackup: len(p.backedUpBy) > 0, WantsStandby: len(p.standbyOf) > 0,
+		Volume: p.shown(p.id), WantsBackup: len(p.backedUpBy) > 0 && (!p.automatic || len(backups) > 0), WantsStandby: len(p.standbyOf) > 0,
 		Backup: p.leastRecent(backups), Offsite: p.leastRecent(backups.Where(isOffsite)),
 		Standby: p.newest(alternatives(p.list(), p.volume).OfKind(copies.Standby)),
-		Window:  p.newestWindow(), WantsContinuous: slices.ContainsFunc(p.backedUpBy, isContinuous),
+		Window:  p.newestWindow(), WantsContinuous: p.wantsContinuous(),
 	}
 	view.Newest = p.newest(p.list().Where(func(c copies.Copy) bool {
 		ownStandby := c.Kind == copies.Standby && c.Record.Node == p.volume.Node
@@ -205,7 +232,7 @@ func (p *protected) view() Protection {
 	}))
 	p.discountEmptyCopies(&view)
 	view.Verified, view.DrillSkipped = optionalTime(p.lastRestored(p.id)), p.stack.Drills[p.id].Skipped
-	view.NeverRestored = view.Verified == nil && len(backups) > 0
+	view.NeverRestored = view.Verified == nil && len(backups) > 0 && !(p.automatic && !p.backedUpBy[0].Backup.Dumps()) // which get no drills
 	if restore, ok := p.openRestore(); ok {
 		shown := RestoreOf(p.Snapshot, restore)
 		view.Restore = &shown

@@ -13,7 +13,7 @@ func reportOfSeed(s Snapshot) *swarm.VolumeReport {
 
 func TestASeedIsListedButProtectsNothing(t *testing.T) {
 	s, db := databaseOnW1()
-	db.Backup = &swarm.BackupPolicy{Volume: "data"}
+	db.Backup = &swarm.BackupPolicy{Volume: "data", Schedule: "@daily"}
 	s.Nodes[0].State, s.Nodes[1].Description.Volumes = swarm.NodeDown, reportOfSeed(s)
 	if got := s.CopiesOn("w2"); len(got) != 1 || got[0].Kind != "seed" || got[0].Needed || len(s.AsideCopiesAndSeeds()) != 1 {
 		t.Errorf("got %+v, want a seed that is not needed", got)

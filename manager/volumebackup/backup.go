@@ -28,7 +28,22 @@ const (
 // If replicas have data of their own, Begin backs up one after the other. It returns when the backup of
 // the last one has begun, or, after a failure, when all have been tried. It skips replicas whose data was on a
 // removed node.
-func (m *Controller) Begin(ctx context.Context, volume swarm.VolumeID, by string) (backup swarm.Backup, err error) {
+func (m *Controller) Begin(ctx context.Context, volume swarm.VolumeID, by string) (swarm.Backup, error) {
+	return m.beginVolume(ctx, volume, backupRequest{swarm.ManualBackup, by})
+}
+
+// BeginRecoveryPoint is Begin for the backup that a rollout waits for. The reason takes the place of a user's name.
+func (m *Controller) BeginRecoveryPoint(ctx context.Context, volume swarm.VolumeID, reason string) (swarm.Backup, error) {
+	return m.beginVolume(ctx, volume, backupRequest{swarm.RecoveryPoint, reason})
+}
+
+// backupRequest says why a backup is made outside its schedule.
+type backupRequest struct {
+	kind swarm.BackupKind
+	by   string
+}
+
+func (m *Controller) beginVolume(ctx context.Context, volume swarm.VolumeID, asked backupRequest) (backup swarm.Backup, err error) {
 	found := make(chan []target, 1)
 	if err = m.awaitDump(ctx, volume); err == nil {
 		err = m.runOnLeader(ctx, func(ctx context.Context, t *term) error {
@@ -39,7 +54,7 @@ func (m *Controller) Begin(ctx context.Context, volume swarm.VolumeID, by string
 		})
 	}
 	if err == nil {
-		backup, err = m.beginEach(ctx, <-found, by)
+		backup, err = m.beginEach(ctx, <-found, asked)
 	}
 	if err != nil {
 		return swarm.Backup{}, fmt.Errorf("back up volume %s: %w", m.Store.View().VolumeName(volume).Shown(), err)
@@ -60,17 +75,17 @@ func withoutRemoved(view *store.View, parts []target) []target {
 	return left
 }
 
-func (m *Controller) beginEach(ctx context.Context, parts []target, by string) (backup swarm.Backup, err error) {
+func (m *Controller) beginEach(ctx context.Context, parts []target, asked backupRequest) (backup swarm.Backup, err error) {
 	if len(parts) == 1 {
-		return m.beginPart(ctx, parts[0], by, maxRequestWait)
+		return m.beginPart(ctx, parts[0], asked, maxRequestWait)
 	}
 	var errs []error
 	for i, s := range parts {
 		wait := maxRequestWait
-		if backup.Good() && backup.Files { // the previous member of a quorum group has to start again
+		if backup.Good() && backup.StopsServices() { // the previous member of a quorum group has to start again
 			wait = maxPostponement
 		}
-		if backup, err = m.beginPart(ctx, s, by, wait); err == nil && (i < len(parts)-1 || len(errs) > 0) {
+		if backup, err = m.beginPart(ctx, s, asked, wait); err == nil && (i < len(parts)-1 || len(errs) > 0) {
 			if backup, err = m.awaitEnd(ctx, backup); backup.Problem != "" {
 				err = errors.New(backup.Problem)
 			}
@@ -88,11 +103,11 @@ func (m *Controller) beginEach(ctx context.Context, parts []target, by string) (
 // errOtherPart means that a backup waits for that of another replica of its volume.
 var errOtherPart = errors.New("another backup of the volume is running")
 
-func (m *Controller) beginPart(ctx context.Context, s target, by string, maxWait time.Duration) (_ swarm.Backup, err error) {
+func (m *Controller) beginPart(ctx context.Context, s target, asked backupRequest, maxWait time.Duration) (_ swarm.Backup, err error) {
 	for began := time.Now(); err == nil; err = sleep.For(ctx, time.Second) {
 		waited, begun := time.Since(began), make(chan swarm.Backup, 1)
 		err = m.runOnLeader(ctx, func(ctx context.Context, t *term) error {
-			backup, err := t.beginRequested(ctx, s.volume, s.part.Slots, by, waited < maxWait)
+			backup, err := t.beginRequested(ctx, s.volume, s.part.Slots, asked, waited < maxWait)
 			begun <- backup
 			return err
 		})
@@ -119,11 +134,11 @@ func (m *Controller) awaitEnd(ctx context.Context, backup swarm.Backup) (_ swarm
 	return backup, err
 }
 
-// awaitDump blocks until the volume's running dump, if any, has ended. It does not wait for a file
-// backup. Nothing writes to the volume during a file backup, so that backup cannot miss any data.
+// awaitDump blocks until the volume's running dump or live backup, if any, has ended. It does not wait for a
+// backup that stops the services, which cannot miss any data, nor for a default one, which gives way.
 func (m *Controller) awaitDump(ctx context.Context, volume swarm.VolumeID) error {
 	earlier, running := Running(m.Store.View().BackupsOf(volume))
-	if !running || earlier.Files && !earlier.Temporary {
+	if !running || earlier.StopsServices() || earlier.Kind == swarm.DefaultBackup {
 		return nil
 	}
 	ctx, stop := m.Store.WhileLeader(ctx)
@@ -138,7 +153,7 @@ func (m *Controller) awaitDump(ctx context.Context, volume swarm.VolumeID) error
 	}
 }
 
-func (t *term) beginRequested(ctx context.Context, volume swarm.VolumeID, slots swarm.SlotSet, by string, canWait bool) (swarm.Backup, error) {
+func (t *term) beginRequested(ctx context.Context, volume swarm.VolumeID, slots swarm.SlotSet, asked backupRequest, canWait bool) (swarm.Backup, error) {
 	view := t.Store.View()
 	s, err := t.requestedTarget(ctx, view, volume)
 	if err != nil {
@@ -150,20 +165,24 @@ func (t *term) beginRequested(ctx context.Context, volume swarm.VolumeID, slots 
 		return swarm.Backup{}, errNoVolume
 	}
 	s = parts[at]
-	if current, running := Running(s.own(view, view.BackupsOf(volume))); running && !current.Temporary {
+	if current, running := Running(s.own(view, view.BackupsOf(volume))); running && !current.Temporary && current.Kind != swarm.DefaultBackup {
 		return current, nil
 	}
 	if _, running := Running(view.BackupsOf(volume)); running {
+		t.preempt(view, volume, "a backup on request")
 		return swarm.Backup{}, errOtherPart
 	}
 	if err := checkIdle(view, volume); err != nil {
 		return swarm.Backup{}, err
 	}
+	if s.kind = asked.kind; s.kind == swarm.RecoveryPoint {
+		s = t.forRecoveryPoint(view, s, canWait)
+	}
 	from, err := t.findSource(ctx, view, s, t.Store.Now(), canWait)
 	if err != nil {
 		return swarm.Backup{}, err
 	}
-	return t.begin(ctx, s, from, by)
+	return t.begin(ctx, s, from, asked.by)
 }
 
 // nextFreeID returns an unused ID for a backup or restore that starts now. IDs have a resolution of
@@ -211,6 +230,9 @@ func (t *term) newBackup(view *store.View, s target, from swarm.Task, by string)
 	if t.Store.Speaks(swarm.RecoveryLevel) {
 		backup.Type = s.policy.Type
 	}
+	if t.Store.Speaks(swarm.DefaultsLevel) {
+		backup.Kind, backup.Live = s.kind, s.live && backup.Files
+	}
 	return backup
 }
 
@@ -239,7 +261,7 @@ func (t *term) begin(ctx context.Context, s target, from swarm.Task, by string) 
 		writing, stop := context.WithTimeoutCause(writing, limit, backupError{swarm.BackupTimedOut,
 			fmt.Errorf("timed out after %s; if the backup needs longer, raise timeout: in x-gitswarm.backup", limit)})
 		defer stop()
-		write := t.write
+		write := t.writeOrFallBack
 		if s.set != nil {
 			write = t.writeMember
 		}

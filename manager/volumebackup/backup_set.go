@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -100,10 +99,9 @@ func (t *term) planBackupSet(ctx context.Context, view *store.View, request cont
 func (set *backupSet) add(view *store.View, d stackData, s target) {
 	resting := d.record.IsStopped() || d.record.IsIdle()
 	if resting && s.policy.Dumps() { // no server could answer, and nothing writes the files
-		s.policy.Type, s.policy.Command, s.policy.Incremental = "", nil, false
-		s.spec.Backup = new(s.policy)
+		s = s.asFiles()
 	}
-	s.set = set
+	s.set, s.kind = set, swarm.ManualBackup
 	if parts := s.parts(view); len(parts) > 1 || s.spec.Quorum != "" && !s.policy.Dumps() {
 		set.later = append(set.later, parts...)
 	} else {
@@ -175,6 +173,7 @@ func (t *term) beginMembers(ctx context.Context, members []target, by string, ca
 	for i, s := range members {
 		var err error
 		if _, running := Running(view.BackupsOf(s.volume)); running {
+			t.preempt(view, s.volume, "a backup on request")
 			err = errOtherPart
 		} else if err = checkIdle(view, s.volume); err == nil {
 			sources[i], err = t.findSource(ctx, view, s, t.Store.Now(), canWait)
@@ -266,25 +265,24 @@ func (t *term) writeInUse(ctx context.Context, backup *swarm.Backup, s target, t
 
 // keptForSet reports whether an expired backup has to stay, because another backup of its set does. A volume
 // without a policy keeps all of its backups.
-func (t *term) keptForSet(ctx context.Context, view *store.View, b swarm.Backup, volumeOf map[swarm.ServiceID]swarm.VolumeID) bool {
+func (t *term) keptForSet(ctx context.Context, view *store.View, b swarm.Backup, makers backupMakers) bool {
 	if b.Set == "" || !b.Good() {
 		return false
 	}
 	set := slices.DeleteFunc(view.Backups(), func(other swarm.Backup) bool { return !b.SameSet(other) || !other.Good() })
-	configured := slices.Collect(maps.Values(volumeOf))
-	if slices.ContainsFunc(set, func(other swarm.Backup) bool { return !slices.Contains(configured, other.Volume) }) {
+	if slices.ContainsFunc(set, func(other swarm.Backup) bool { return len(makers[other.Volume]) == 0 }) {
 		return true
 	}
 	return slices.ContainsFunc(set, func(other swarm.Backup) bool {
-		s, err := t.target(ctx, view, other.Volume)
+		s, err := t.effectiveTarget(ctx, view, other.Volume)
 		isOther := func(expired swarm.Backup) bool { return expired.ID == other.ID }
-		return err != nil || inUse(view, other) || irreplaceable(view, other) || !slices.ContainsFunc(t.expired(view, s, volumeOf), isOther)
+		return err != nil || inUse(view, other) || irreplaceable(view, other) || !slices.ContainsFunc(t.expired(view, s, makers), isOther)
 	})
 }
 
 // pruneUnretained deletes the backups that no policy covers and that are not needed: temporary ones that have been
 // used or forgotten, and failures that a later backup of a volume without a policy has replaced.
-func (t *term) pruneUnretained(ctx context.Context, volumeOf map[swarm.ServiceID]swarm.VolumeID) error {
+func (t *term) pruneUnretained(ctx context.Context, makers backupMakers) error {
 	for _, b := range t.Store.View().Backups() {
 		if b.Ended.IsZero() || !b.Temporary && (b.Good() || b.Lost() || b.By == "") {
 			continue
@@ -293,7 +291,7 @@ func (t *term) pruneUnretained(ctx context.Context, volumeOf map[swarm.ServiceID
 		used := slices.ContainsFunc(view.Restores(), func(r swarm.Restore) bool { return r.Staging.Source == b.Volume && r.Backup == b.ID })
 		replaced := slices.ContainsFunc(view.BackupsOf(b.Volume), func(later swarm.Backup) bool { return later.ID > b.ID && !later.Ended.IsZero() })
 		unneeded := b.Temporary && (used || !b.Good() || t.Store.Now().Sub(b.Ended) > temporaryFor) ||
-			!b.Temporary && replaced && volumeOf[b.Service] != b.Volume
+			!b.Temporary && replaced && !slices.Contains(makers[b.Volume], b.Service)
 		if !unneeded || inUse(view, b) || isForeign(view, b) {
 			continue
 		}

@@ -105,7 +105,7 @@ func memberName(member swarm.Replica) string {
 func (t *term) backsUpMember(view *store.View, stack quorum.Stack, group quorum.Group) bool {
 	return slices.ContainsFunc(view.VolumesOwnedBy(stack.Record.Name), func(v swarm.KeptVolume) bool {
 		b, running := Running(view.BackupsOf(v.ID))
-		if !running || !b.Files || b.From != v.Node {
+		if !running || !b.StopsServices() || b.From != v.Node {
 			return false
 		}
 		return slices.ContainsFunc(group.Members, func(member swarm.Replica) bool { return member.Service == b.Service }) ||

@@ -51,12 +51,16 @@ func (t *term) cancelBackup(volume swarm.VolumeID, reason string) (swarm.Backup,
 
 // cancelStranded fails the backups that read from or write to a node that is down. The stream to a
 // node that lost power does not end by itself, and a file backup keeps its service stopped.
+// It also ends the default backups that are in the way of other work.
 func (t *term) cancelStranded(view *store.View) {
 	for volume := range t.cancels.Range {
 		backup, running := Running(view.BackupsOf(volume.(swarm.VolumeID)))
 		if !running {
 			t.cancels.Delete(volume)
 			continue
+		}
+		if work := hinders(view, backup); work != "" {
+			t.preempt(view, backup.Volume, work)
 		}
 		for _, id := range []swarm.NodeID{backup.From, backup.Node} {
 			if node, known := view.Node(id); id != "" && (!known || node.State == swarm.NodeDown) {

@@ -202,8 +202,9 @@ type cluster struct {
 	skipped  *atomic.Int64 // nanoseconds added to the wall clock
 }
 
+// dumps returns a policy whose only scheduled backup in a test is the first one.
 func dumps() swarm.BackupPolicy {
-	return swarm.BackupPolicy{Volume: "data", Command: []string{"dump"}, Restore: []string{"load"}}
+	return swarm.BackupPolicy{Volume: "data", Command: []string{"dump"}, Restore: []string{"load"}, Schedule: "@yearly"}
 }
 
 func archives() swarm.BackupPolicy { return swarm.BackupPolicy{Volume: "data"} }

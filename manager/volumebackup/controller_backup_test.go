@@ -23,7 +23,7 @@ func TestDumpIsStoredOnAnotherNodeWhileServiceRuns(t *testing.T) {
 		c.want("duration", got.Ended.Sub(began).Round(time.Second), 3*time.Second)
 		c.want("backup", got, swarm.Backup{
 			Volume: "shop/data", ID: "20000101-000000", Service: "shop/db", From: "n1", Node: "n2", By: "ana",
-			Began: began, Ended: got.Ended, Size: 4, Digest: "file:rows", Stamp: stamp,
+			Began: began, Ended: got.Ended, Size: 4, Digest: "file:rows", Stamp: stamp, Kind: swarm.ManualBackup,
 		})
 		c.want("stored file", c.get("n2/"+got.ID), "rows")
 		c.want("draining tasks", c.draining(), "")
@@ -256,7 +256,9 @@ func TestFailedDumpIsRetriedAndEvictsNothing(t *testing.T) {
 
 func TestScheduledBackupIsNotStarted(t *testing.T) {
 	for name, prepare := range map[string]func(*cluster){
-		"without a schedule":     func(c *cluster) { c.deploy("shop", dumps()) },
+		"with backup: false": func(c *cluster) {
+			c.deploy("shop", dumps(), func(s *swarm.Service) { s.Backup, s.BackupOptOut.All, s.Task.Image = nil, true, "redis" })
+		},
 		"without a healthy task": (*cluster).stopTasks,
 		"during a rollout": func(c *cluster) {
 			c.decide("shop", swarm.Decision{Rollout: &swarm.Rollout{Phase: swarm.PhaseProgressing}})

@@ -133,7 +133,10 @@ func TestAutomaticDrillYields(t *testing.T) {
 			_, err := c.Verify(c.Context(), "shop/data", "", "ana")
 			return err
 		},
-		"removal of the backup": func(c restorable) error { return c.RemoveBackup(c.Context(), "shop/data", "1", "ana") },
+		"removal of the backup": func(c restorable) error {
+			c.fail("dump", errInjected) // or the next backup would get a drill of its own
+			return c.RemoveBackup(c.Context(), "shop/data", "1", "ana")
+		},
 		"drain": func(c restorable) error {
 			_, err := c.Store.Propose(c.Context(), store.Command{By: "ana", PutNode: &swarm.Node{ID: "n1", Availability: swarm.NodeDrained}})
 			return err

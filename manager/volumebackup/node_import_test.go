@@ -82,6 +82,7 @@ func TestBackupRecordsFollowFilesOnNodes(t *testing.T) {
 		c.awaitImports(c.Context())
 		c.want("backups after the file has moved", recorded(), "n3/kept")
 
+		c.stopTasks() // or a new backup would replace the missing one
 		move("n3", "unmounted")
 		c.advance(time.Hour)
 		c.want("backups while the disk is unmounted", recorded(), "")

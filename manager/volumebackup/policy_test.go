@@ -123,10 +123,10 @@ func TestSharedVolumeRetentionIsPerService(t *testing.T) {
 	for i, service := range []swarm.ServiceID{"gone/db", "shop/db", "wiki/files", "shop/db"} {
 		backups[i].Volume, backups[i].Service = "/media", service
 	}
-	volumeOf := map[swarm.ServiceID]swarm.VolumeID{"shop/db": "/media", "wiki/files": "/media"}
+	makers := backupMakers{"/media": {"shop/db", "wiki/files"}}
 	for service, want := range map[swarm.ServiceID]string{"shop/db": "[20261219-031500 20261218-031500]", "wiki/files": "[20261218-031500]"} {
 		var removed []string
-		for _, b := range Expired(swarm.BackupPolicy{Keep: 1}, excludeOtherServices(backups, service, volumeOf), at("2026-12-21 12:00")) {
+		for _, b := range Expired(swarm.BackupPolicy{Keep: 1}, excludeOtherServices(backups, service, makers), at("2026-12-21 12:00")) {
 			removed = append(removed, b.ID)
 		}
 		if got := fmt.Sprint(removed); got != want {

@@ -64,9 +64,10 @@ func TestRefreshRunsOnceAtEachScheduledTime(t *testing.T) {
 		c.grantData(seeding.UnmaskedData, "staging")
 		c.jump(3 * time.Hour)
 		c.wantRefreshed("rows", "")
+		dumped := c.targetsOf("dump") // staging's own first backup
 		c.jump(time.Hour)
 		c.want("state", c.state(), "backup 1, photos; [done]; 2 running")
-		c.want("dumps of production", c.targetsOf("dump"), "")
+		c.want("dumps", c.targetsOf("dump"), dumped)
 
 		c.stepDown()
 		c.lead()

@@ -43,22 +43,26 @@ func irreplaceable(view *store.View, b swarm.Backup) bool {
 }
 
 // expired returns the backups that a target's policy no longer retains.
-func (t *term) expired(view *store.View, s target, volumeOf map[swarm.ServiceID]swarm.VolumeID) []swarm.Backup {
+func (t *term) expired(view *store.View, s target, makers backupMakers) []swarm.Backup {
 	now := t.Store.Now()
 	if record, _ := view.Stack(s.service.Stack()); record.IsStopped() {
 		now = record.Stop.At // no new backups replace those that would age out
 	}
-	return expiredBySlot(s.policy, ownBackups(view, s, volumeOf), recordsOf(view, s.volume), now)
+	backups, records := ownBackups(view, s, makers), recordsOf(view, s.volume)
+	if s.defaulted {
+		return expiredByDefault(s.policy, backups, records, now)
+	}
+	return expiredBySlot(s.policy, backups, records, now)
 }
 
 // applyRetention deletes the backups that a target's policy no longer retains.
-func (t *term) applyRetention(ctx context.Context, s target, volumeOf map[swarm.ServiceID]swarm.VolumeID) error {
+func (t *term) applyRetention(ctx context.Context, s target, makers backupMakers) error {
 	var errs []error
 	leftovers := 0
-	for _, expired := range t.expired(t.Store.View(), s, volumeOf) {
+	for _, expired := range slices.Concat(t.expired(t.Store.View(), s, makers), crowdedOut(t.Store.View(), s, makers)) {
 		view := t.Store.View() // deleting takes time, during which a restore may start or a node may fail
 		b, err := findBackup(view, s.volume, expired.ID)
-		if err != nil || inUse(view, b) || irreplaceable(view, b) || t.keptForSet(ctx, view, b, volumeOf) {
+		if err != nil || inUse(view, b) || irreplaceable(view, b) || t.keptForSet(ctx, view, b, makers) {
 			continue
 		}
 		leftover := !b.Good() || b.Node == "" && !b.Offsite.Stored()

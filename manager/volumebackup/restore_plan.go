@@ -8,6 +8,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/backuppolicy"
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
@@ -251,8 +252,8 @@ func (t *term) restoreTarget(ctx context.Context, view *store.View, volume swarm
 	at := slices.IndexFunc(users, func(s swarm.Service) bool {
 		return len(users) == 1 || s.Name == backup.Service.Name()
 	})
-	if at < 0 && backup.Files && len(users) > 0 { // unlike a dump, files need no particular service
-		main := mainUser(name, users, volume)
+	if at < 0 && (backup.Files || backup.Type != "") && len(users) > 0 { // only a custom dump needs a particular service
+		main := backuppolicy.MainUser(name, users, volume)
 		at = slices.IndexFunc(users, func(s swarm.Service) bool { return s.Name == main.Name })
 	}
 	switch {

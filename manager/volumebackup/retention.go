@@ -9,17 +9,37 @@ import (
 
 // This file implements backup retention. It is pure: all state and the current time are arguments.
 
+// keepRecoveryPoints bounds a volume's recovery points whatever its policy says. Every release with a pre_start
+// step makes one, so there must be room for several attempts at a fix after the release that did the harm.
+var keepRecoveryPoints = swarm.BackupPolicy{Keep: 10, KeepFor: 14 * 24 * time.Hour}
+
+// backupMakers has the services whose policies cover each volume.
+type backupMakers map[swarm.VolumeID][]swarm.ServiceID
+
+func isManual(b swarm.Backup) bool {
+	return b.Kind == swarm.ManualBackup || b.Kind == "" && b.By != ""
+}
+
+func isRecoveryPoint(b swarm.Backup) bool { return b.Kind == swarm.RecoveryPoint }
+
+func isScheduled(b swarm.Backup) bool { return !isManual(b) && !isRecoveryPoint(b) }
+
+// only returns the backups that match.
+func only(backups []swarm.Backup, matches func(swarm.Backup) bool) []swarm.Backup {
+	return slices.DeleteFunc(slices.Clone(backups), func(b swarm.Backup) bool { return !matches(b) })
+}
+
 // excludeOtherServices filters out backups that other services make of the same volume. When stacks
-// share a volume, each has its own schedule and retention policy. The volumeOf map gives the volume
-// that each service backs up.
-func excludeOtherServices(backups []swarm.Backup, service swarm.ServiceID, volumeOf map[swarm.ServiceID]swarm.VolumeID) []swarm.Backup {
+// share a volume, each has its own schedule and retention policy.
+func excludeOtherServices(backups []swarm.Backup, service swarm.ServiceID, makers backupMakers) []swarm.Backup {
 	return slices.DeleteFunc(slices.Clone(backups), func(b swarm.Backup) bool {
-		return b.Service != service && volumeOf[b.Service] == b.Volume && b.Volume != ""
+		return b.Service != service && slices.Contains(makers[b.Volume], b.Service)
 	})
 }
 
 // Expired applies the retention policy to a volume's backups and returns those to delete, newest
-// first. The backups must be sorted oldest first. A failed backup is kept until the next backup has
+// first. The backups must be sorted oldest first. Scheduled backups, manual ones and recovery points are
+// counted separately. A failed backup is kept until the next backup has
 // ended. Whatever the policy says, these are kept:
 //
 //   - the newest successful backup, and the newest one that has not failed a restore drill;
@@ -48,8 +68,11 @@ func Expired(policy swarm.BackupPolicy, backups []swarm.Backup, now time.Time) [
 // retain returns those of the successful backups, sorted newest first, that a policy keeps.
 func retain(policy swarm.BackupPolicy, good []swarm.Backup, now time.Time) retained {
 	keep := retained{}
-	keep.recent(policy, good, now)
-	keep.periodic(policy, good)
+	for _, series := range [][]swarm.Backup{only(good, isScheduled), only(good, isManual)} { // neither evicts the other
+		keep.recent(policy, series, now)
+		keep.periodic(policy, series)
+	}
+	keep.recent(keepRecoveryPoints, only(good, isRecoveryPoint), now)
 	keep.first(good, swarm.Backup.Good)
 	keep.first(good, func(b swarm.Backup) bool { return !b.Drill.Failed() })
 	keep.first(good, func(b swarm.Backup) bool { return b.Offsite.Stored() })

@@ -23,30 +23,37 @@ func (t *term) reconcile(ctx context.Context) error {
 	view := t.Store.View()
 	targets, err := t.targets(ctx, view)
 	if err == nil { // without all policies, a grant may seem to be missing
-		t.refreshEnvironments(ctx, targets)
+		t.refreshEnvironments(ctx, declared(targets))
 	}
 	errs := []error{err}
-	volumeOf := make(map[swarm.ServiceID]swarm.VolumeID, len(targets))
+	makers := make(backupMakers, len(targets))
 	for _, s := range targets {
-		volumeOf[s.service] = s.volume
+		makers[s.volume] = append(makers[s.volume], s.service)
 	}
 	postponed := make(map[scheduled]postponement)
 	for _, s := range inTurn(view, targets) {
-		wait, err := t.beginIfDue(ctx, s, volumeOf)
+		beginIfDue := t.beginIfDue
+		if s.automatic {
+			beginIfDue = t.beginDefaultIfDue
+		}
+		wait, err := beginIfDue(ctx, s, makers)
 		if wait != nil {
-			postponed[scheduled{s.service, s.part.Slots}] = *wait
+			postponed[s.series()] = *wait
 		}
 		errs = append(errs, err)
 	}
 	for _, s := range targets {
-		t.jobs.Start(ctx, "retention of "+string(s.service), func(ctx context.Context) error {
-			return errors.Join(t.applyRetention(ctx, s, volumeOf), t.relocate(ctx, s.volume))
+		t.jobs.Start(ctx, "retention of "+string(s.volume)+" by "+string(s.service), func(ctx context.Context) error {
+			return errors.Join(t.applyRetention(ctx, s, makers), t.relocate(ctx, s.volume))
 		})
 	}
 	if t.Store.Speaks(swarm.RecoveryLevel) {
 		t.jobs.Start(ctx, "backups on leaving nodes", t.evacuate)
 	}
-	t.jobs.Start(ctx, "backups without retention", func(ctx context.Context) error { return t.pruneUnretained(ctx, volumeOf) })
+	t.jobs.Start(ctx, "backups without retention", func(ctx context.Context) error { return t.pruneUnretained(ctx, makers) })
+	if err == nil { // otherwise a volume may only seem to have no policy
+		t.jobs.Start(ctx, "backups of deleted volumes", func(ctx context.Context) error { return t.pruneLeftBehind(ctx, makers) })
+	}
 	t.jobs.Start(ctx, "old seeds", func(ctx context.Context) error { return t.pruneSeeds(ctx, targets) })
 	t.postponed = postponed
 	if len(targets) > 0 {
@@ -66,22 +73,25 @@ func inTurn(view *store.View, targets []target) (parts []target) {
 			parts = append(parts, s)
 			for _, b := range s.own(view, view.BackupsOf(s.volume)) {
 				if !neverStarted(b) {
-					last[scheduled{s.service, s.part.Slots}] = b.Began
+					last[s.series()] = b.Began
 				}
 			}
 		}
 	}
 	slices.SortStableFunc(parts, func(a, b target) int {
-		return last[scheduled{a.service, a.part.Slots}].Compare(last[scheduled{b.service, b.part.Slots}])
+		return last[a.series()].Compare(last[b.series()])
 	})
 	return parts
 }
 
-// scheduled identifies the backups that one service makes of one part of its volume.
+// scheduled identifies the backups that one service makes of one part of a volume.
 type scheduled struct {
+	volume  swarm.VolumeID
 	service swarm.ServiceID
 	slots   swarm.SlotSet
 }
+
+func (s target) series() scheduled { return scheduled{s.volume, s.service, s.part.Slots} }
 
 // postponement is the state of a scheduled backup that is due but cannot start.
 type postponement struct {
@@ -91,11 +101,11 @@ type postponement struct {
 
 // beginIfDue starts a target's scheduled backup. A backup that cannot start is postponed, and then
 // recorded as failed. While it is postponed, beginIfDue returns the state of the wait.
-func (t *term) beginIfDue(ctx context.Context, s target, volumeOf map[swarm.ServiceID]swarm.VolumeID) (*postponement, error) {
+func (t *term) beginIfDue(ctx context.Context, s target, makers backupMakers) (*postponement, error) {
 	view, now := t.Store.View(), t.Store.Now() // a fresh view: stacks that share a volume take turns
-	all := ownBackups(view, s, volumeOf)
+	all := ownBackups(view, s, makers)
 	backups := s.own(view, all)
-	if _, running := Running(backups); running || s.policy.Schedule == "" || isRestoring(view, s.volume) {
+	if _, running := Running(backups); running || isRestoring(view, s.volume) {
 		return nil, nil
 	}
 	record, _ := view.Stack(s.service.Stack())
@@ -105,7 +115,7 @@ func (t *term) beginIfDue(ctx context.Context, s target, volumeOf map[swarm.Serv
 		return nil, nil
 	}
 	plan := schedule{s.policy, cron.NextBehind(t.Store.Behind())}
-	wait, waiting := t.postponed[scheduled{s.service, s.part.Slots}]
+	wait, waiting := t.postponed[s.series()]
 	if !waiting {
 		wait = postponement{began: now, deployed: record.Rollout.Began}
 	}
@@ -139,9 +149,14 @@ func (t *term) beginIfDue(ctx context.Context, s target, volumeOf map[swarm.Serv
 	case canWait:
 		return &wait, nil
 	}
+	return nil, t.recordMissed(ctx, view, s, from, blocked)
+}
+
+// recordMissed records that a scheduled backup could not start; see neverStarted.
+func (t *term) recordMissed(ctx context.Context, view *store.View, s target, from swarm.Task, cause error) error {
 	backup := t.newBackup(view, s, from, "")
-	backup.Ended, backup.Problem = backup.Began, blocked.Error()
-	return nil, t.put(ctx, backup)
+	backup.Ended, backup.Problem = backup.Began, cause.Error()
+	return t.put(ctx, backup)
 }
 
 // predatesDowngrade reports whether a major upgrade was undone after the last attempt at a backup. That dump may

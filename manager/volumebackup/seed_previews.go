@@ -205,7 +205,7 @@ func (t *term) planFill(ctx context.Context, view *store.View, preview previewen
 	backup, backedUp := seedBackup(view, source)
 	s, unmounted := t.seedSource(ctx, view, source)
 	_, unusable := t.restoreTarget(ctx, view, id, swarm.Backup{Volume: source, Service: s.service, Files: true})
-	configured := slices.ContainsFunc(all, func(s target) bool { return s.volume == source })
+	configured := slices.ContainsFunc(all, func(s target) bool { return s.volume == source && !s.defaulted })
 	next.recipe, next.Masked = newRecipe(s, backup), s.policy.Mask != nil
 	retries := old.State == previewenv.Loading && old.Resets > 0 && old.From == "" // a reset has just asked for it
 	switch problem := t.maskProblem(view, next.recipe); {

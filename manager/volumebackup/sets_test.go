@@ -116,8 +116,8 @@ func TestStackBackupDumpsWhileTheWritersOfFilesAreStopped(t *testing.T) {
 		c.advance(time.Minute)
 		c.want("result", fmt.Sprint(err, set.Stops, set.Skipped), "<nil> [shop/web] [{/srv/media it is a host directory}]")
 		c.want("state", c.state(), "rows, photos; []; 2 running")
-		c.want("backups", len(c.Backups()), 2)
-		for _, b := range c.Backups() {
+		c.want("backups", len(only(c.Backups(), isManual)), 2)
+		for _, b := range only(c.Backups(), isManual) {
 			c.want(string(b.Volume), fmt.Sprint(b.Good(), " ", b.ID, " ", b.Set), "true "+set.ID+" "+set.ID)
 		}
 	})
@@ -142,7 +142,7 @@ func TestRetentionKeepsASetWhileAnyOfItsVolumesDoes(t *testing.T) {
 		newest, _ := c.Begin(c.Context(), "shop/data", "ana")
 		c.advance(time.Minute)
 		var ids []string
-		for _, b := range c.Store.View().BackupsOf("shop/data") {
+		for _, b := range only(c.Store.View().BackupsOf("shop/data"), isManual) {
 			ids = append(ids, b.ID)
 		}
 		c.want("backups of shop/data", fmt.Sprint(ids), fmt.Sprint([]string{set, newest.ID}))
@@ -241,27 +241,6 @@ func TestRemovedPreviewLosesWhatItsRestoreSetAside(t *testing.T) {
 		c.advance(3 * restorePollInterval)
 		c.want("data that was set aside", c.get("n1/1"), "")
 	})
-}
-
-func TestOnlyTheServerOfAKnownImageIsDumped(t *testing.T) {
-	for _, c := range []struct {
-		image, target string
-		replicas      int
-		want          swarm.DatabaseType
-	}{
-		{"docker.io/library/postgres:17@sha256:00", "/var/lib/postgresql/data", 1, swarm.Postgres},
-		{"mariadb:11", "/var/lib/mysql", 1, swarm.MariaDB},
-		{"valkey/valkey", "/data", 1, swarm.Redis},
-		{"postgres:17", "/backups", 1, ""},
-		{"postgres:17", "/var/lib/postgresql/data", 3, ""},
-		{"busybox", "/var/lib/mysql", 1, ""},
-	} {
-		mounts := []swarm.Mount{{Kind: swarm.MountVolume, Source: "data", Target: c.target}}
-		service := swarm.Service{Replicas: c.replicas, Task: swarm.TaskSpec{Image: c.image, Mounts: mounts}}
-		if got := dumpType("shop", service, "shop/data"); got != c.want {
-			t.Errorf("%+v: got %q", c, got)
-		}
-	}
 }
 
 func TestClientIsJudgedByItsReplicasAndNotByItsSteps(t *testing.T) {

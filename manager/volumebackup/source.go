@@ -46,7 +46,7 @@ func (t *term) findSource(ctx context.Context, view *store.View, s target, now t
 		return task, err
 	}
 	switch {
-	case !s.policy.Dumps() && s.set != nil && s.set.temporary: // it stops nothing
+	case !s.policy.Dumps() && (s.live || s.set != nil && s.set.temporary): // it stops nothing
 		return task, nil
 	case !s.policy.Dumps():
 		return task, cmp.Or(t.checkNoJobs(view, s.volume, task.Node), t.checkBudget(ctx, view, s.volume, task.Node))
@@ -96,8 +96,11 @@ func checkVolume(view *store.View, id swarm.VolumeID, node swarm.NodeID) error {
 // stopTimeout is how long the tasks that mount a volume may take to stop.
 const stopTimeout = 10 * time.Minute
 
-// awaitStopped stops the tasks that mount the volume of a file backup.
+// awaitStopped stops the tasks that mount the volume of a file backup, unless that is a live one.
 func (t *term) awaitStopped(ctx context.Context, backup swarm.Backup) error {
+	if backup.Live {
+		return nil
+	}
 	for began := time.Now(); ; {
 		free, err := t.stopUsers(ctx, t.Store.View(), backup.Volume, backup.From, "volume is being backed up", true)
 		if free {
@@ -146,6 +149,8 @@ var errEmptyBackup = errors.New("the backup command produced no output; it must 
 func (t *term) produce(ctx context.Context, backup swarm.Backup, dump *swarm.ExecRequest, to *countingWriter) (files swarm.Digest, err error) {
 	if dump != nil {
 		err = t.Nodes.Command(ctx, *dump, nil, to)
+	} else if backup.Live {
+		files, err = t.extensions().snapshots.PackLive(ctx, backup.From, backup.Volume, to)
 	} else if live := t.extensions().live; backup.Temporary && live != nil {
 		files, err = live.PackVolumeInUse(ctx, backup.From, backup.Volume, to)
 	} else if err = t.awaitStopped(ctx, backup); err == nil {

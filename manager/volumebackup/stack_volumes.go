@@ -5,11 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
-	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/backuppolicy"
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/dbserver"
 	"github.com/gitswarm/gitswarm/manager/internal/dbdump"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -86,38 +86,31 @@ func (d *stackData) errNothing() error {
 	return errors.New(text)
 }
 
-// requestedTarget returns the target for a backup on request. Without a policy, a database that runs is
-// dumped, and any other volume is archived.
+// requestedTarget returns the target for a backup on request. Unless its policy chooses a method, a database that
+// runs is dumped, and any other volume is archived.
 func (t *term) requestedTarget(ctx context.Context, view *store.View, volume swarm.VolumeID) (target, error) {
-	s, err := t.target(ctx, view, volume)
-	if !errors.Is(err, errUnconfigured) {
-		return s, err
+	s, err := t.effectiveTarget(ctx, view, volume)
+	if errors.Is(err, errUnconfigured) {
+		s, err = t.targetWithoutPolicy(ctx, view, volume)
 	}
-	stack, users, err := t.mountingStack(ctx, view, volume)
-	if err != nil || len(users) == 0 {
-		return s, cmp.Or(err, errors.New("no service mounts it as a node-local volume; see `gitswarm volume ls` and `gitswarm status`"))
+	if err == nil && s.automatic && s.policy.Dumps() && !slices.ContainsFunc(view.Tasks(s.service.Stack()), s.covers) {
+		s = s.asFiles()
 	}
-	service := mainUser(stack, users, volume)
-	s = target{volume: volume, service: swarm.NewServiceID(stack, service.Name), mounted: true, spec: service}
-	policy := swarm.BackupPolicy{Volume: mountOf(stack, service, volume).Source}
-	if slices.ContainsFunc(view.Tasks(stack), s.covers) {
-		policy.Type = dumpType(stack, service, volume)
-	}
-	s.policy, s.spec.Backup = dbdump.Resolve(policy), &policy
-	return s, nil
+	return s, err
 }
 
-// mainUser returns the service whose data a volume holds, of those that mount it. That is a database server if
-// there is one, and otherwise preferably a long-running service that writes the volume and protects it.
-func mainUser(stack swarm.StackName, users []swarm.Service, volume swarm.VolumeID) swarm.Service {
-	writes := func(s swarm.Service) bool {
-		return slices.ContainsFunc(s.Task.Mounts, func(m swarm.Mount) bool { return m.WrittenData(stack) == string(volume) })
+// targetWithoutPolicy returns a target for a volume that is backed up only on request.
+func (t *term) targetWithoutPolicy(ctx context.Context, view *store.View, volume swarm.VolumeID) (target, error) {
+	stack, users, err := t.mountingStack(ctx, view, volume)
+	if err != nil || len(users) == 0 {
+		return target{}, cmp.Or(err, errors.New("no service mounts it as a node-local volume; see `gitswarm volume ls` and `gitswarm status`"))
 	}
-	ends := func(s swarm.Service) bool { return s.Mode.Job() || s.Schedule.Line != "" }
-	return slices.MinFunc(users, func(a, b swarm.Service) int {
-		return cmp.Or(compareBool(dumpType(stack, a, volume) == "", dumpType(stack, b, volume) == ""),
-			compareBool(ends(a), ends(b)), compareBool(!writes(a), !writes(b)), compareBool(a.Standby == nil, b.Standby == nil))
-	})
+	service := backuppolicy.MainUser(stack, users, volume).ReplicaWith(stack, volume)
+	service.Backup = &swarm.BackupPolicy{Volume: mountOf(stack, service, volume).Source, Type: backuppolicy.DumpType(stack, &service, volume)}
+	return target{
+		volume: volume, service: swarm.NewServiceID(stack, service.Name), policy: dbdump.Resolve(*service.Backup), spec: service,
+		mounted: true, defaulted: true, automatic: true,
+	}, nil
 }
 
 func mountOf(stack swarm.StackName, service swarm.Service, volume swarm.VolumeID) swarm.Mount {
@@ -129,36 +122,8 @@ func mountOf(stack swarm.StackName, service swarm.Service, volume swarm.VolumeID
 	return swarm.Mount{}
 }
 
-// databaseImages are the last elements of the repositories whose servers have built-in commands.
-var databaseImages = map[string]swarm.DatabaseType{
-	"postgres": swarm.Postgres, "postgresql": swarm.Postgres, "postgis": swarm.Postgres, "pgvector": swarm.Postgres, "timescaledb": swarm.Postgres,
-	"mysql": swarm.MySQL, "mariadb": swarm.MariaDB, "redis": swarm.Redis, "valkey": swarm.Redis, "mongo": swarm.MongoDB, "mongodb": swarm.MongoDB,
-}
-
-// imageType returns the type of database that a service's image is known for, or "".
-func imageType(service swarm.Service) swarm.DatabaseType {
-	name, _, _ := strings.Cut(service.Task.Image, "@")
-	name, _, _ = strings.Cut(path.Base(name), ":")
-	return databaseImages[name]
-}
-
-// dumpType returns the type of the single database server that keeps its data in a volume, or "". The same
-// image also runs clients, such as a cron job that writes dumps to a volume.
-func dumpType(stack swarm.StackName, service swarm.Service, volume swarm.VolumeID) swarm.DatabaseType {
-	m := mountOf(stack, service, volume)
-	declared := slices.ContainsFunc(service.Image.Volumes, func(dir string) bool {
-		holder := service.Task.StorageOf(dir).Mount
-		return holder != nil && holder.Target == m.Target && path.Base(dir) != "configdb"
-	})
-	usual := dbdump.Detect(swarm.Service{Task: swarm.TaskSpec{Mounts: []swarm.Mount{m}}}) != "" || m.Target == "/data"
-	single := service.Replicas <= 1 && service.Quorum == "" && !service.Mode.Job() && service.Schedule.Line == ""
-	if m.ReadOnly || !single || !declared && !usual {
-		return ""
-	}
-	return imageType(service)
-}
-
 // isDatabase reports whether a service is a server that others query.
 func isDatabase(service swarm.Service) bool {
-	return imageType(service) != "" || dbdump.Detect(service) != "" || service.Backup != nil && service.Backup.Dumps()
+	server, _ := dbserver.Of(&service)
+	return server.Type != "" || dbdump.Detect(service) != "" || service.Backup != nil && service.Backup.Dumps()
 }

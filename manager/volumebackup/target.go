@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/backuppolicy"
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/internal/dbdump"
 	"github.com/gitswarm/gitswarm/manager/internal/joint"
@@ -25,7 +26,14 @@ type target struct {
 	policy  swarm.BackupPolicy // with the commands of its Type filled in
 	mounted bool               // the service mounts it as a node-local volume
 	owns    bool               // its revision declares the volume, even if another stack waits to take it over
-	spec    swarm.Service      // of the revision that runs
+	spec    swarm.Service      // of the revision that runs, with the policy that applies
+
+	defaulted   bool // no x-gitswarm.backup names the volume
+	automatic   bool // see backuppolicy.Policy
+	optionalLog bool // likewise
+
+	kind swarm.BackupKind // of the backup that is about to begin
+	live bool             // its files are to be copied while the services run
 
 	part volumeslots.Part // set by parts
 	set  *backupSet       // if the whole stack is backed up
@@ -43,6 +51,11 @@ func (s target) parts(view *store.View) (parts []target) {
 	return parts
 }
 
+// node returns the node that has the target's part, or "".
+func (s target) node(view *store.View) swarm.NodeID {
+	return cmp.Or(s.part.Node, volumeNode(view, s.volume))
+}
+
 // covers reports whether a task is a replica of the target's service that uses its part.
 func (s target) covers(task swarm.Task) bool {
 	return task.Service == s.service && isReplica(task) && (s.part.Slots == "" || s.part.Slots.Has(task.Slot) && task.Node == s.part.Node)
@@ -58,6 +71,7 @@ func (s target) own(view *store.View, backups []swarm.Backup) []swarm.Backup {
 func (t *term) targets(ctx context.Context, view *store.View) ([]target, error) {
 	var found []target
 	var errs []error
+	cluster, _ := view.Cluster()
 	for record := range view.EachStack() {
 		if record.Leaves() || joint.Vacates(*record) {
 			continue
@@ -66,20 +80,33 @@ func (t *term) targets(ctx context.Context, view *store.View) ([]target, error) 
 		if err != nil {
 			errs = append(errs, fmt.Errorf("read stack %s: %w", record.Name, err))
 		}
-		for _, service := range services {
-			if service.Backup != nil {
-				id := swarm.NewVolumeID(record.Name, service.Backup.Volume)
-				mounted := slices.Contains(placement.MountedVolumes(record.Name, service), id)
-				healthy, _ := t.contents(ctx, record.Healthy.Content) // runningServices has reported an error
-				found = append(found, target{
-					volume: id, service: swarm.NewServiceID(record.Name, service.Name), policy: dbdump.Resolve(*service.Backup), mounted: mounted, spec: service,
-					owns: ownership.Owns(healthy, id),
-				})
-			}
+		for _, p := range backuppolicy.Of(&cluster.Settings, record, services) {
+			healthy, _ := t.contents(ctx, record.Healthy.Content) // runningServices has reported an error
+			found = append(found, target{
+				volume: p.Volume, service: swarm.NewServiceID(record.Name, p.Name), policy: dbdump.Resolve(*p.Backup), spec: p.Service,
+				mounted: slices.Contains(placement.MountedVolumes(record.Name, p.Service), p.Volume), owns: ownership.Owns(healthy, p.Volume),
+				defaulted: !p.Declared, automatic: p.Automatic, optionalLog: p.OptionalLog,
+			})
 		}
 	}
-	slices.SortStableFunc(found, func(a, b target) int { return cmp.Compare(a.volume, b.volume) })
-	return found, errors.Join(errs...)
+	slices.SortStableFunc(found, func(a, b target) int {
+		return cmp.Or(cmp.Compare(a.volume, b.volume), compareBool(a.defaulted, b.defaulted),
+			compareBool(a.defaulted && !a.policy.Dumps(), b.defaulted && !b.policy.Dumps()), compareBool(a.defaulted && !a.owns, b.defaulted && !b.owns))
+	})
+	// Of the stacks that share a volume, each has the policy that it declares, but only one has the default.
+	return slices.CompactFunc(found, func(a, b target) bool { return a.volume == b.volume && (a.defaulted || b.defaulted) }), errors.Join(errs...)
+}
+
+// declared returns the targets that x-gitswarm.backup names.
+func declared(targets []target) []target {
+	return slices.DeleteFunc(slices.Clone(targets), func(s target) bool { return s.defaulted })
+}
+
+// asFiles returns the target with a policy that archives the volume.
+func (s target) asFiles() target {
+	s.policy.Type, s.policy.Command, s.policy.Incremental = "", nil, false
+	s.spec.Backup = new(s.policy)
+	return s
 }
 
 // runningServices returns the services of the revision that a stack should run. An unfinished
@@ -118,8 +145,17 @@ func (t *term) runningServices(ctx context.Context, view *store.View, record swa
 
 var errUnconfigured = errors.New("no backup is configured")
 
-// target returns the backup target for volume.
+// target returns the target that x-gitswarm.backup declares for a volume.
 func (t *term) target(ctx context.Context, view *store.View, volume swarm.VolumeID) (target, error) {
+	s, err := t.effectiveTarget(ctx, view, volume)
+	if s.defaulted {
+		return target{}, unconfiguredError(view, volume)
+	}
+	return s, err
+}
+
+// effectiveTarget returns the target of a volume, be it declared or the default.
+func (t *term) effectiveTarget(ctx context.Context, view *store.View, volume swarm.VolumeID) (target, error) {
 	all, err := t.targets(ctx, view)
 	if at := slices.IndexFunc(all, func(s target) bool { return s.volume == volume }); at >= 0 {
 		return all[at], nil
@@ -127,7 +163,11 @@ func (t *term) target(ctx context.Context, view *store.View, volume swarm.Volume
 	if err != nil {
 		return target{}, err
 	}
-	return target{}, fmt.Errorf("%w for volume %s; add x-gitswarm: {backup: {schedule: \"15 3 * * *\"}} to the service that uses it", errUnconfigured, view.VolumeName(volume).Shown())
+	return target{}, unconfiguredError(view, volume)
+}
+
+func unconfiguredError(view *store.View, volume swarm.VolumeID) error {
+	return fmt.Errorf("%w for volume %s; add x-gitswarm: {backup: {schedule: \"15 3 * * *\"}} to the service that uses it", errUnconfigured, view.VolumeName(volume).Shown())
 }
 
 // minHealthyTime is how long a task must be healthy before a backup or restore command runs in it.

@@ -1,5 +1,5 @@
-// Package volumebackup backs up and restores volumes according to each service's x-gitswarm.backup
-// schedule and retention policy. A backup is the output of a command in the service's container (a
+// Package volumebackup backs up and restores volumes according to the policies that package
+// backuppolicy gives them. A backup is the output of a command in the service's container (a
 // dump) or an archive of the volume's files, and is stored on another node or a backup target.
 // Progress is recorded in the Raft log, so backups and restores recover from a leader failover. The
 // package never inspects the contents of a backup.
@@ -105,6 +105,8 @@ type term struct {
 
 	cancels sync.Map // context.CancelCauseFunc of each running backup, by swarm.VolumeID
 	drills  sync.Map // time.Time of this leader's last attempt at a drill that has no result, by swarm.VolumeID
+
+	filled sync.Map // the swarm.KeptVolume.Created at which a volume was found to have files, by its ID and node
 
 	rechecks sync.Map // IDs of the damaged windows from which a recovery has just succeeded
 

@@ -30,8 +30,11 @@ func (t *term) reconcileWindows(ctx context.Context) {
 		return
 	}
 	view := t.Store.View()
-	targets, err := t.targets(ctx, view) // reconcile reports the error
-	complete := err == nil               // otherwise, a volume may only seem to have no policy
+	targets, err := t.targets(ctx, view)      // reconcile reports the error
+	complete := err == nil                    // otherwise, a volume may only seem to have no policy
+	if !t.Store.Speaks(swarm.DefaultsLevel) { // an older leader would end the window again
+		targets = slices.DeleteFunc(targets, func(s target) bool { return s.optionalLog })
+	}
 	wanted := wantedWindows(view, targets, complete, t.offsite.continuous.Load())
 	t.offsite.continuous.Store(&wanted)
 	key := func(volume swarm.VolumeID) string { return "continuous backup of " + string(volume) }
@@ -70,7 +73,7 @@ func wantedWindows(view *store.View, targets []target, complete bool, before *wi
 		}
 	}
 	for _, s := range targets {
-		if record, _ := view.Stack(s.service.Stack()); s.policy.Continuous == 0 || record.Preview != nil {
+		if record, _ := view.Stack(s.service.Stack()); s.policy.Continuous == 0 || record.Preview != nil || s.optionalLog && !mayFollowLog(view, s) {
 			continue
 		}
 		other, shared := wanted[s.volume]
@@ -79,6 +82,14 @@ func wantedWindows(view *store.View, targets []target, complete bool, before *wi
 		}
 	}
 	return wanted
+}
+
+// mayFollowLog reports whether continuous backups that nobody has asked for are tried. They need a bucket, and a
+// dump as proof that the container has PostgreSQL's clients and that they can log in.
+func mayFollowLog(view *store.View, s target) bool {
+	_, writable := windowTarget(view, s)
+	dumped := slices.ContainsFunc(view.BackupsOf(s.volume), func(b swarm.Backup) bool { return b.Good() && b.Type == swarm.Postgres })
+	return writable && dumped
 }
 
 // windowPolicy returns the policy that asks for a volume's continuous backups.
@@ -193,7 +204,7 @@ func (t *term) dropSlot(ctx context.Context, volume swarm.VolumeID) (gone bool, 
 	view := t.Store.View()
 	node := volumeNode(view, volume)
 	for _, task := range t.users(view, node, []swarm.VolumeID{volume}) {
-		if !isReplica(task) || task.Status.State != swarm.TaskHealthy {
+		if !isReplica(task) || !task.Status.State.Running() {
 			continue
 		}
 		if err = t.dropSlotIn(ctx, view, task); err == nil {

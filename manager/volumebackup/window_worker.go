@@ -24,6 +24,7 @@ const (
 	startGrace      = 5 * time.Minute  // likewise, for a replica that is not healthy yet
 	problemInterval = 15 * time.Minute // between changes of a Problem's text, which may differ in every attempt
 	uploadBackoff   = 15 * time.Second // between attempts once problemGrace is over
+	refusedBackoff  = 5 * time.Minute  // likewise, for a server that was never asked to support continuous backups, and has not
 	settleTime      = 5 * time.Second  // how long an upload must last before it counts as working
 	silenceTimeout  = 2 * time.Minute  // how long a node may send no report
 
@@ -203,6 +204,9 @@ func (r *windowRun) receive() {
 		r.retryAt = r.Store.Now().Add(time.Second)
 		if r.Store.Now().Sub(r.failing) > problemGrace {
 			r.retryAt = r.Store.Now().Add(uploadBackoff)
+			if s, _ := r.windowPolicy(r.window.Volume); s.optionalLog && r.window.Server == (continuous.Server{}) {
+				r.retryAt = r.Store.Now().Add(refusedBackoff)
+			}
 		}
 	}
 }

@@ -27,7 +27,7 @@ func (t Targets) Remove(ctx context.Context, name string, force bool, by string)
 			"add another target with `gitswarm backup target add --take-over` first")
 	}
 	for _, backup := range view.Backups() {
-		if backup.Offsite.Target == name && backup.Ended.IsZero() {
+		if backup.Offsite.Target == name && backup.Ended.IsZero() && backup.Kind != swarm.DefaultBackup { // which gives way
 			return nil, failure.Conflict(fmt.Sprintf("volume %s is being backed up to target %s", backup.Volume.Shown(), name), "wait for the backup to end, or cancel it")
 		}
 	}

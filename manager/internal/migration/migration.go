@@ -5,6 +5,7 @@ package migration
 import (
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/dbserver"
 	"github.com/gitswarm/gitswarm/manager/internal/dbdetect"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -57,20 +58,31 @@ func (sc Scope) Volumes(stack swarm.StackName, content *swarm.Stack) (volumes []
 	}
 	own := stack == sc.Stack
 	for _, s := range content.WithoutPreStart().Services {
-		data := ownership.Mounted(stack, s.Task)
-		volumes = append(volumes, slices.DeleteFunc(slices.Clone(data), func(id swarm.VolumeID) bool { return !sc.writes(id) })...)
-		if s.Backup != nil {
-			data = []swarm.VolumeID{swarm.NewVolumeID(stack, s.Backup.Volume)}
+		volumes = append(volumes, slices.DeleteFunc(ownership.Mounted(stack, s.Task), func(id swarm.VolumeID) bool { return !sc.writes(id) })...)
+		if own && s.Backup != nil && s.Backup.BeforeMigrations {
+			volumes = append(volumes, swarm.NewVolumeID(stack, s.Backup.Volume))
 		}
 		connects := func(m swarm.Service) bool { return own || ShareNetwork(sc.Networks, sc.Stack, m, stack, s) }
-		isDatabase := dbdetect.Type(s) != "" || s.Backup != nil && s.Backup.Dumps()
-		optedIn := own && s.Backup != nil && s.Backup.BeforeMigrations
-		if optedIn || isDatabase && slices.ContainsFunc(sc.Migrations, connects) {
+		if data := DatabaseVolumes(stack, s); len(data) > 0 && slices.ContainsFunc(sc.Migrations, connects) {
 			volumes = append(volumes, data...)
 		}
 	}
 	slices.Sort(volumes)
 	return slices.Compact(volumes)
+}
+
+// DatabaseVolumes returns the volumes in which a service keeps a database that can be dumped.
+func DatabaseVolumes(stack swarm.StackName, s swarm.Service) []swarm.VolumeID {
+	if s.Backup != nil && s.Backup.Dumps() {
+		return []swarm.VolumeID{swarm.NewVolumeID(stack, s.Backup.Volume)}
+	}
+	if server, _ := dbserver.Of(&s); server.Type != "" {
+		return ownership.Mounted(stack, swarm.TaskSpec{Mounts: server.Data})
+	}
+	inDataDir := func(m swarm.Mount) bool { // of an image that only its mount gives away
+		return !m.ReadOnly && dbdetect.Type(swarm.Service{Task: swarm.TaskSpec{Mounts: []swarm.Mount{m}}}) != ""
+	}
+	return ownership.Mounted(stack, swarm.TaskSpec{Mounts: slices.DeleteFunc(slices.Clone(s.Task.Mounts), func(m swarm.Mount) bool { return !inDataDir(m) })})
 }
 
 func (sc Scope) writes(volume swarm.VolumeID) bool {

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/backuppolicy"
 	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -17,13 +18,13 @@ import (
 
 // Backups starts volume backups.
 type Backups interface {
-	Begin(ctx context.Context, volume swarm.VolumeID, by string) (swarm.Backup, error)
+	BeginRecoveryPoint(ctx context.Context, volume swarm.VolumeID, reason string) (swarm.Backup, error)
 }
 
 // BackupPoll is how often a rollout that a BackupGate holds must be evaluated.
 const BackupPoll = 5 * time.Second
 
-// A BackupGate holds the rollout of an image update or a migration until its RecoveryPoints exist. It
+// A BackupGate holds the rollout of a migration or a new major version until its RecoveryPoints exist. It
 // decides from the backup records alone, so a new leader does not repeat a finished backup.
 type BackupGate struct {
 	Backups  Backups // nil if this manager makes no backups
@@ -34,7 +35,7 @@ type BackupGate struct {
 	attempts map[swarm.VolumeID]attempt
 }
 
-// attempt is the last call of Backups.Begin for a volume.
+// attempt is the last call of Backups.BeginRecoveryPoint for a volume.
 type attempt struct {
 	rollout uint64
 	ended   time.Time // zero during the call
@@ -88,21 +89,19 @@ func (g *BackupGate) backUp(ctx context.Context, view *store.View, stack reconci
 // each replica has one from after the rollout began, except those whose data was on a removed node.
 func completeRounds(state copies.State, stack reconciler.View, volume swarm.VolumeID, owner swarm.StackName) []swarm.Backup {
 	made := copies.Of(volume, state).OfKind(copies.Backup).Where(func(c copies.Copy) bool { return c.Defect != copies.Lost })
-	attempts := slices.DeleteFunc(slices.Clone(state.Backups), func(b swarm.Backup) bool { return len(made.Named(b.ID, "")) > 0 })
+	attempts := slices.DeleteFunc(slices.Clone(state.Backups), func(b swarm.Backup) bool {
+		return b.Kind == swarm.DefaultBackup || len(made.Named(b.ID, "")) > 0 // a default backup gives way, and its failure holds nothing
+	})
 	made = made.Where(func(c copies.Copy) bool { return c.Usable() || c.Reachable && c.Defect == copies.FailedDrill })
 	if stack.Healthy != nil && owner == stack.Record.Name {
 		recent := made.Where(func(c copies.Copy) bool { return !c.Taken.Before(stack.Record.Rollout.Began) })
-		for _, service := range stack.Healthy.Services {
-			if service.Backup == nil || swarm.NewVolumeID(owner, service.Backup.Volume) != volume {
-				continue
-			}
-			lacks := func(part volumeslots.Part) bool {
-				member := slices.ContainsFunc(state.Nodes, func(n swarm.Node) bool { return n.ID == part.Node })
-				return part.Slots != "" && member && len(recent.OfSlots(part.Slots)) == 0
-			}
-			if slices.ContainsFunc(volumeslots.Parts(state.Records, stack.Record, service, stack.Tasks), lacks) {
-				return attempts
-			}
+		lacks := func(part volumeslots.Part) bool {
+			member := slices.ContainsFunc(state.Nodes, func(n swarm.Node) bool { return n.ID == part.Node })
+			return part.Slots != "" && member && len(recent.OfSlots(part.Slots)) == 0
+		}
+		policy, has := backuppolicy.Find(backuppolicy.Of(&state.Cluster.Settings, &stack.Record, stack.Healthy.Services), volume)
+		if has && slices.ContainsFunc(volumeslots.Parts(state.Records, stack.Record, policy.Service, stack.Tasks), lacks) {
+			return attempts
 		}
 	}
 	for _, c := range slices.Backward(made) {
@@ -127,7 +126,7 @@ func (g *BackupGate) begin(ctx context.Context, volume swarm.VolumeID, reason Re
 	}
 	g.attempts[volume] = attempt{rollout: rollout, err: last.err}
 	g.running.Go(func() {
-		_, err := g.Backups.Begin(ctx, volume, reason.Name)
+		_, err := g.Backups.BeginRecoveryPoint(ctx, volume, string(reason))
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		g.attempts[volume] = attempt{rollout, time.Now(), err}

@@ -1,13 +1,16 @@
 package recoverypoint
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/backuppolicy"
 	"github.com/gitswarm/gitswarm/internal/continuous"
 	"github.com/gitswarm/gitswarm/internal/copies"
+	"github.com/gitswarm/gitswarm/internal/dbupgrade"
 	"github.com/gitswarm/gitswarm/manager/internal/migration"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/placement"
@@ -24,59 +27,71 @@ const maxUploadAge = 3 * time.Minute
 // RecoveryPoints returns the recovery points that must exist before a stack's accepted content is rolled
 // out, sorted by volume. A first deployment and a preview need none.
 func (g *BackupGate) RecoveryPoints(ctx context.Context, view *store.View, stack reconciler.View, now time.Time) ([]Point, error) {
-	if stack.Record.Preview != nil {
+	if stack.Record.Preview != nil || stack.Healthy == nil || stack.Accepted == nil {
 		return nil, nil
 	}
 	points, err := g.beforeMigrations(ctx, view, stack)
-	points = Merge(points,
-		BeforeMajorVersions(stack.Healthy, stack.Accepted), VolumesToBackUp(stack.Healthy, stack.Accepted))
+	points = append(points, beforeMajorVersions(view, stack)...)
+	slices.SortStableFunc(points, func(a, b Point) int { return cmp.Compare(a.Volume, b.Volume) })
+	points = slices.CompactFunc(points, func(a, b Point) bool { return a.Volume == b.Volume })
 	points = slices.DeleteFunc(points, func(p Point) bool {
 		kept, _ := placement.VolumesNamed(view, p.Volume)
-		neverHadData := len(kept) == 0 && len(copies.Of(p.Volume, view.DataState(p.Volume)).OfKind(copies.Backup)) == 0
-		return neverHadData
+		return len(kept) == 0 // there is no data to back up, and placement holds a service that needs a restore
 	})
 	for i, p := range points {
-		points[i].Free = p.Continuous && isCovered(view.DataState(p.Volume), now)
+		points[i].Free = p.continuous && isCovered(view.DataState(p.Volume), now)
 	}
 	return points, err
 }
 
-// beforeMigrations returns a point for each volume with before_migrations, in any stack, that the
-// migrations of a stack's rollout may change.
+// pointsFor returns a point for each of a stack's volumes that is affected and has not opted out.
+func pointsFor(view *store.View, record *swarm.StackRecord, content *swarm.Stack, affected []swarm.VolumeID, reason Reason) (points []Point) {
+	if len(affected) == 0 {
+		return nil
+	}
+	cluster, _ := view.Cluster()
+	for _, policy := range backuppolicy.Of(&cluster.Settings, record, content.Services) {
+		if policy.RecoveryPoints && slices.Contains(affected, policy.Volume) {
+			points = append(points, pointOf(record.Name, policy, reason))
+		}
+	}
+	return points
+}
+
+// ownPoints is pointsFor for the stack that is rolled out. A backup needs a service that runs.
+func ownPoints(view *store.View, stack reconciler.View, affected []swarm.VolumeID, reason Reason) []Point {
+	affected = slices.DeleteFunc(affected, func(id swarm.VolumeID) bool { return !uses(stack.Healthy, stack.Record.Name, id) })
+	return pointsFor(view, &stack.Record, stack.Accepted, affected, reason)
+}
+
+// beforeMigrations returns the points of the volumes, in any stack, that the migrations of a rollout may change.
 func (g *BackupGate) beforeMigrations(ctx context.Context, view *store.View, stack reconciler.View) (points []Point, err error) {
 	changed := migration.Changed(stack.Healthy, stack.Accepted)
 	if len(changed) == 0 {
 		return nil, nil
 	}
 	scope := migration.Scope{Stack: stack.Record.Name, Migrations: migration.Planned(changed, reconciler.Diff(stack)), Networks: view.Networks()}
-	points = slices.DeleteFunc(optedIn(scope, scope.Stack, stack.Accepted), func(p Point) bool {
-		return !uses(stack.Healthy, scope.Stack, p.Volume) // a backup needs a service that runs
-	})
+	points = ownPoints(view, stack, scope.Volumes(scope.Stack, stack.Accepted), Migration)
 	for other := range view.EachStack() {
-		target := status.Target(*other).Content
 		if other.Name == scope.Stack || other.Preview != nil || other.Leaves() || other.Healthy.Content == "" {
 			continue
 		}
-		content, err := g.Contents(ctx, target)
+		content, err := g.Contents(ctx, status.Target(*other).Content)
 		if err != nil {
 			return points, fmt.Errorf("read stack %s: %w", other.Name, err)
 		}
-		points = append(points, optedIn(scope, other.Name, content)...)
+		points = append(points, pointsFor(view, other, content, scope.Volumes(other.Name, content), Migration)...)
 	}
 	return points, nil
 }
 
-// optedIn returns a point for each of a stack's volumes in scope that has before_migrations.
-func optedIn(scope migration.Scope, name swarm.StackName, content *swarm.Stack) (points []Point) {
-	for _, s := range content.Services {
-		if s.Backup == nil || !s.Backup.BeforeMigrations {
-			continue
-		}
-		if p := PointOf(name, *s.Backup, Migration); slices.Contains(scope.Volumes(name, content), p.Volume) {
-			points = append(points, p)
-		}
+// beforeMajorVersions returns the points of the databases that convert their data by themselves, for good.
+func beforeMajorVersions(view *store.View, stack reconciler.View) []Point {
+	var affected []swarm.VolumeID
+	for _, change := range dbupgrade.Unconverted(stack.Healthy, stack.Accepted) {
+		affected = append(affected, migration.DatabaseVolumes(stack.Record.Name, change.Service)...)
 	}
-	return points
+	return ownPoints(view, stack, affected, MajorVersion)
 }
 
 // uses reports whether a service of a stack mounts a volume or backs it up.

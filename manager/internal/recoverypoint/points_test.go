@@ -16,14 +16,14 @@ import (
 
 type failingBackups struct{}
 
-func (failingBackups) Begin(context.Context, swarm.VolumeID, string) (swarm.Backup, error) {
+func (failingBackups) BeginRecoveryPoint(context.Context, swarm.VolumeID, string) (swarm.Backup, error) {
 	return swarm.Backup{}, errors.New("disk full")
 }
 
 func migratingStack(version swarm.Digest) *swarm.Stack {
 	data := swarm.TaskSpec{Mounts: []swarm.Mount{{Kind: swarm.MountVolume, Source: "data", Target: "/data"}}}
 	web := swarm.TaskSpec{Follows: map[string]swarm.Digest{"web.pre_start[0]": version}}
-	policy := &swarm.BackupPolicy{Volume: "data", Type: swarm.Postgres, BeforeMigrations: true}
+	policy := &swarm.BackupPolicy{Volume: "data", Type: swarm.Postgres}
 	return &swarm.Stack{Name: "shop", Services: []swarm.Service{
 		{Name: "db", Spec: "db", Mode: swarm.Replicated, Replicas: 1, Task: data, Backup: policy},
 		{Name: "web", Spec: "web" + version, Mode: swarm.Replicated, Replicas: 1, Task: web},
@@ -66,22 +66,40 @@ func TestOnlyARolloutThatMigratesWaitsForABackup(t *testing.T) {
 			v.Accepted.Services[1].Task.Networks = []swarm.Attachment{{Network: network}}
 		}
 	}
+	asDefault := func(image, target string) func(*reconciler.View) {
+		return func(v *reconciler.View) {
+			for _, db := range []*swarm.Service{&v.Healthy.Services[0], &v.Accepted.Services[0]} {
+				db.Backup, db.Task.Image, db.Task.Mounts[0].Target = nil, image, target
+			}
+		}
+	}
 	for name, tt := range map[string]struct {
 		arrange func(*reconciler.View)
 		waits   bool
 	}{
-		"pre_start":           {func(*reconciler.View) {}, true},
-		"awaited service":     {asJob, true},
-		"adds the key":        {func(v *reconciler.View) { v.Healthy.Services[0].Backup = nil }, true},
-		"on the same network": {asOtherStack("shop/backend"), true},
-		"on another network":  {asOtherStack("default"), false},
-		"removes the key":     {func(v *reconciler.View) { v.Accepted.Services[0].Backup.BeforeMigrations = false }, false},
-		"nothing to back up":  {func(v *reconciler.View) { v.Healthy.Services = v.Healthy.Services[1:] }, false},
-		"another service":     {func(v *reconciler.View) { v.Accepted = migratingStack("1"); v.Accepted.Services[0].Spec = "new" }, false},
-		"no replicas":         {func(v *reconciler.View) { v.Accepted.Services[1].Replicas = 0 }, false},
-		"first deployment":    {func(v *reconciler.View) { v.Healthy = nil }, false},
-		"preview":             {func(v *reconciler.View) { v.Record.Preview = &swarm.Preview{} }, false},
-		"rollback":            {func(v *reconciler.View) { v.Record.Quarantine = []swarm.Quarantined{{Content: "1"}} }, false},
+		"pre_start":                    {func(*reconciler.View) {}, true},
+		"awaited service":              {asJob, true},
+		"adds the policy":              {func(v *reconciler.View) { v.Healthy.Services[0].Backup = nil }, true},
+		"on the same network":          {asOtherStack("shop/backend"), true},
+		"on another network":           {asOtherStack("default"), false},
+		"turns it off":                 {func(v *reconciler.View) { v.Accepted.Services[0].BackupOptOut.RecoveryPoints = true }, false},
+		"a database without keys":      {asDefault("postgres:17", "/var/lib/postgresql/data"), true},
+		"files that it does not mount": {asDefault("shop:1", "/uploads"), false},
+		"files that it mounts": {func(v *reconciler.View) {
+			asDefault("shop:1", "/uploads")(v)
+			v.Accepted.Services[2].Task.Mounts = v.Accepted.Services[0].Task.Mounts
+		}, true},
+		"a major version": {func(v *reconciler.View) {
+			v.Accepted = migratingStack("1")
+			asDefault("mariadb", "/var/lib/mysql")(v)
+			v.Healthy.Services[0].Image.Major, v.Accepted.Services[0].Image.Major = "10.11", "11.4"
+		}, true},
+		"nothing to back up": {func(v *reconciler.View) { v.Healthy.Services = v.Healthy.Services[1:] }, false},
+		"another service":    {func(v *reconciler.View) { v.Accepted = migratingStack("1"); v.Accepted.Services[0].Spec = "new" }, false},
+		"no replicas":        {func(v *reconciler.View) { v.Accepted.Services[1].Replicas = 0 }, false},
+		"first deployment":   {func(v *reconciler.View) { v.Healthy = nil }, false},
+		"preview":            {func(v *reconciler.View) { v.Record.Preview = &swarm.Preview{} }, false},
+		"rollback":           {func(v *reconciler.View) { v.Record.Quarantine = []swarm.Quarantined{{Content: "1"}} }, false},
 		"retry after a pause": {func(v *reconciler.View) {
 			v.Record.Rollout = swarm.Rollout{To: v.Record.Accepted, Phase: swarm.PhasePaused}
 		}, true},
@@ -118,7 +136,7 @@ func TestAMigrationWaitsEvenIfItsRolloutTakesOverReplicas(t *testing.T) {
 		}
 	}
 	got := stack.Record.Rollout
-	explains := strings.Contains(got.Why, "before the migration failed (disk full)") && strings.Contains(got.Why, "remove before_migrations")
+	explains := strings.Contains(got.Why, "before the migration failed (disk full)") && strings.Contains(got.Why, "set before_migrations: false in x-gitswarm.backup of shop/db")
 	if got.Phase != swarm.PhaseWaiting || got.Touched.IsZero() || !explains {
 		t.Errorf("got %+v", got)
 	}
@@ -146,11 +164,11 @@ func TestOnlyAWorkingWindowIsAFreeRecoveryPoint(t *testing.T) {
 
 	h, gate, update := migrationHarness(t)
 	h.propose(store.Command{PutWindow: &working})
-	for keeps, waits := range map[time.Duration]bool{time.Hour: false, 0: true} {
+	for _, turnedOff := range []bool{false, true} {
 		stack := update()
-		stack.Accepted.Services[0].Backup.Continuous = keeps
-		if gate.Hold(t.Context(), h.Store.View(), &stack, now) != waits {
-			t.Errorf("continuous: %s: got the obstacles %q", keeps, stack.Obstacles)
+		stack.Accepted.Services[0].BackupOptOut.Continuous = turnedOff
+		if gate.Hold(t.Context(), h.Store.View(), &stack, now) != turnedOff {
+			t.Errorf("turned off: %t: got the obstacles %q", turnedOff, stack.Obstacles)
 		}
 	}
 }

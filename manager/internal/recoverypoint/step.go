@@ -1,91 +1,49 @@
 package recoverypoint
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/dbupgrade"
-	"github.com/gitswarm/gitswarm/manager/internal/imageupdate/versions"
+	"github.com/gitswarm/gitswarm/internal/backuppolicy"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // backupRetry is the time after which a failed backup is repeated. It is long because a file backup
-// stops the service. Backups also expire after this time if something else delayed the rollout.
+// pauses or stops the service. Backups also expire after this time if something else delayed the rollout.
 const backupRetry = 15 * time.Minute
 
-// Reason is why a rollout needs a recovery point.
-type Reason struct {
-	Name   string // follows "before the", and is who the backup was requested by
-	OptOut string // how to deploy without the backup
-}
+// Reason is why a rollout needs a recovery point. It follows "before the", and is who the backup was requested by.
+type Reason string
 
 // The reasons.
-var (
-	ImageUpdate  = Reason{"image update", "set x-gitswarm.update.backup: false"}
-	Migration    = Reason{"migration", "remove before_migrations from the volume's x-gitswarm.backup"}
-	MajorVersion = Reason{"change of major version", "remove the service's x-gitswarm.backup in the same commit"}
+const (
+	Migration    Reason = "migration"
+	MajorVersion Reason = "change of major version"
 )
 
 // Point is a recovery point that a rollout needs.
 type Point struct {
-	Volume     swarm.VolumeID
-	Reason     Reason
-	Continuous bool // the volume's continuous backup goes on during the rollout
-	Free       bool // that backup works, so no other is needed
+	Volume  swarm.VolumeID
+	Service swarm.ServiceID // whose x-gitswarm.backup can turn it off
+	Reason  Reason
+	Free    bool // a continuous backup that works goes on during the rollout, so no other is needed
+
+	continuous bool
 }
 
-// PointOf returns a point for the volume of a stack's backup policy.
-func PointOf(stack swarm.StackName, policy swarm.BackupPolicy, reason Reason) Point {
-	return Point{Volume: swarm.NewVolumeID(stack, policy.Volume), Reason: reason, Continuous: policy.Continuous > 0}
-}
-
-// Merge returns one point for each volume, sorted. The reason is that of the first list that has the volume.
-func Merge(lists ...[]Point) []Point {
-	points := slices.Concat(lists...)
-	slices.SortStableFunc(points, func(a, b Point) int { return cmp.Compare(a.Volume, b.Volume) })
-	return slices.CompactFunc(points, func(a, b Point) bool { return a.Volume == b.Volume })
+func pointOf(stack swarm.StackName, policy backuppolicy.Policy, reason Reason) Point {
+	return Point{
+		Volume: policy.Volume, Service: swarm.NewServiceID(stack, policy.Name), Reason: reason, continuous: policy.Backup.Continuous > 0,
+	}
 }
 
 // Describe returns the point as a step of a plan.
 func (p Point) Describe() string {
 	if p.Free {
-		return "volume " + p.Volume.Shown() + " has a recovery point before the " + p.Reason.Name + " in its continuous backup"
+		return "volume " + p.Volume.Shown() + " has a recovery point before the " + string(p.Reason) + " in its continuous backup"
 	}
-	return "volume " + p.Volume.Shown() + " is backed up before the " + p.Reason.Name
-}
-
-// BeforeMajorVersions returns the points of the databases that convert their data by themselves, for good.
-func BeforeMajorVersions(running, next *swarm.Stack) (points []Point) {
-	for _, change := range dbupgrade.Unconverted(running, next) {
-		s := change.Service
-		if old, _ := running.Service(s.Name); s.Backup != nil && old.Backup != nil && s.Backup.Volume == old.Backup.Volume {
-			points = append(points, PointOf(next.Name, *s.Backup, MajorVersion))
-		}
-	}
-	return points
-}
-
-// VolumesToBackUp returns the points that an image update needs: of the volumes with a backup
-// policy in running and next, if the image of a tracked service changes. It does not matter who
-// wrote the commit, because a merge or squash does not preserve that.
-func VolumesToBackUp(running, next *swarm.Stack) (points []Point) {
-	if next == nil || !slices.ContainsFunc(next.Services, func(s swarm.Service) bool {
-		if !versions.Tracked(s) || s.ImageUpdate.NoBackup {
-			return false
-		}
-		old, existed := running.Service(s.Name)
-		return existed && old.Image.Manifest != s.Image.Manifest
-	}) {
-		return nil
-	}
-	for _, s := range next.Services {
-		if old, _ := running.Service(s.Name); s.Backup != nil && old.Backup != nil && s.Backup.Volume == old.Backup.Volume {
-			points = append(points, PointOf(next.Name, *s.Backup, ImageUpdate))
-		}
-	}
-	return Merge(points)
+	return "volume " + p.Volume.Shown() + " is backed up before the " + string(p.Reason)
 }
 
 // AwaitsBackup reports whether a stack has a rollout that has changed nothing yet, or Continues, and is not a
@@ -105,7 +63,7 @@ func quarantined(record swarm.StackRecord, content swarm.Digest) bool {
 }
 
 // Continues reports whether a stack's rollout would go on with replicas that an earlier one has left. It is too
-// late then for the backup before an image update, but not for one before a migration that has yet to run.
+// late then for the backup before a change of major version, but not for one before a migration that has yet to run.
 func Continues(r swarm.StackRecord) bool {
 	tookOver := r.Rollout.Phase == swarm.PhaseWaiting && !r.Rollout.Touched.IsZero()
 	halted := r.Rollout.Phase == swarm.PhasePaused || r.Rollout.Phase == swarm.PhaseFailed
@@ -142,11 +100,11 @@ func BackupStep(points []Point, backups []swarm.Backup, began, now time.Time) (w
 }
 
 func backingUp(p Point) string {
-	return "backing up volume " + p.Volume.Shown() + " before the " + p.Reason.Name
+	return "backing up volume " + p.Volume.Shown() + " before the " + string(p.Reason)
 }
 
 // BackupFailed explains why a rollout is held.
 func BackupFailed(p Point, detail string) string {
-	return fmt.Sprintf("the backup of volume %[1]s before the %[2]s failed (%[3]s). Run `gitswarm volume backup %[1]s`, or %[4]s",
-		p.Volume.Shown(), p.Reason.Name, detail, p.Reason.OptOut)
+	return fmt.Sprintf("the backup of volume %[1]s before the %[2]s failed (%[3]s). Run `gitswarm volume backup %[1]s`, "+
+		"or set before_migrations: false in x-gitswarm.backup of %[4]s to deploy without it", p.Volume.Shown(), p.Reason, detail, p.Service)
 }

@@ -1,7 +1,6 @@
 package recoverypoint
 
 import (
-	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -64,15 +63,4 @@ func TestRolloutNeedsARecentBackupOfEveryVolume(t *testing.T) {
 			t.Errorf("%s: waits for %q and starts %q", name, wait, next.Volume)
 		}
 	}
-}
-
-func TestChangeOfMajorVersionNeedsABackup(t *testing.T) {
-	mysql := func(major string) *swarm.Stack {
-		return &swarm.Stack{Name: "shop", Services: []swarm.Service{{
-			Name: "db", Image: swarm.ImageFacts{Database: swarm.MySQL, Major: major}, Backup: &swarm.BackupPolicy{Volume: "data"},
-			Task: swarm.TaskSpec{Mounts: []swarm.Mount{{Kind: swarm.MountVolume, Source: "data", Target: "/var/lib/mysql"}}},
-		}}}
-	}
-	expect(t, fmt.Sprint(BeforeMajorVersions(mysql("8.0"), mysql("8.4"))), fmt.Sprint([]Point{{Volume: "shop/data", Reason: MajorVersion}}))
-	expect(t, len(BeforeMajorVersions(mysql("8.4"), mysql("8.4"))), 0)
 }

@@ -1,0 +1,94 @@
+package volumebackup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/gitswarm/gitswarm/internal/backuppolicy"
+	"github.com/gitswarm/gitswarm/internal/util/bytesize"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// A live backup archives a crash-consistent snapshot of a volume while its services run.
+
+// copiesLive reports whether a node can make live backups, and all managers can record them.
+func (t *term) copiesLive(view *store.View, id swarm.NodeID) bool {
+	node, _ := view.Node(id)
+	return t.extensions().snapshots != nil && t.Store.Speaks(swarm.DefaultsLevel) && node.Description.Level >= swarm.DefaultsLevel
+}
+
+// forRecoveryPoint returns the target for a backup that a rollout waits for. It stops no service, and it does not
+// depend on a server that is down, which the rollout may be about to repair. A policy that asks for recovery
+// points by name gets the method that it names.
+func (t *term) forRecoveryPoint(view *store.View, s target, canWait bool) target {
+	if s.policy.BeforeMigrations && !s.automatic || !t.copiesLive(view, s.node(view)) {
+		return s
+	}
+	_, healthy := healthyTask(view, s, t.Store.Now())
+	starting := canWait && slices.ContainsFunc(view.Tasks(s.service.Stack()), s.covers)
+	needsServer := !s.spec.Mode.Job() && s.spec.Schedule.Line == ""
+	if !s.policy.Dumps() || needsServer && !healthy && !starting {
+		s = s.asFiles()
+		s.live = true
+	}
+	return s
+}
+
+// writeOrFallBack is write for a backup outside a set. If nobody has chosen a dump and it fails, as in an image
+// without a client or with an unknown password, a live backup takes its place.
+func (t *term) writeOrFallBack(ctx context.Context, backup *swarm.Backup, s target, task swarm.TaskID) error {
+	if backup.Live {
+		return t.writeLive(ctx, backup, s, task)
+	}
+	if s.automatic && unasked(*backup) && backuppolicy.PrefersFiles(&s.spec) && t.copiesLive(t.Store.View(), backup.From) &&
+		t.checkLive(ctx, *backup, s) == nil {
+		return t.writeInstead(ctx, backup, s, task)
+	}
+	dumpErr := t.write(ctx, backup, s, task)
+	_, classified := errors.AsType[backupError](dumpErr)
+	dumpFailed := dumpErr != nil && !backup.Files && !classified && ctx.Err() == nil
+	if !dumpFailed || !s.automatic || !t.copiesLive(t.Store.View(), backup.From) {
+		return dumpErr
+	}
+	if err := t.writeInstead(ctx, backup, s, task); err != nil {
+		return fmt.Errorf("the dump failed (%w), and so did a copy of its files: %w", dumpErr, err)
+	}
+	backup.Warning = fmt.Sprintf("it has the database's files, because the dump failed: %v", dumpErr)
+	return nil
+}
+
+// writeInstead turns a dump into a live backup.
+func (t *term) writeInstead(ctx context.Context, backup *swarm.Backup, s target, task swarm.TaskID) error {
+	backup.Files, backup.Live, backup.Type, backup.Warning, backup.Offsite.Problem = true, true, "", "", ""
+	if err := t.put(ctx, *backup); err != nil {
+		return err
+	}
+	return t.writeLive(ctx, backup, s, task)
+}
+
+func (t *term) writeLive(ctx context.Context, backup *swarm.Backup, s target, task swarm.TaskID) error {
+	if err := t.checkLive(ctx, *backup, s); err != nil {
+		return err
+	}
+	return t.write(ctx, backup, s.asFiles(), task)
+}
+
+// checkLive returns an error if a volume is too large for a snapshot.
+func (t *term) checkLive(ctx context.Context, backup swarm.Backup, s target) error {
+	size, free, err := t.extensions().volumes.MeasureVolume(ctx, backup.From, backup.Volume)
+	switch {
+	case err != nil:
+		return fmt.Errorf("measure the volume: %w", err)
+	case size > backuppolicy.MaxLiveSize:
+		return fmt.Errorf("it has %s, and only volumes of up to %s are copied while their services run; "+
+			"set command: or schedule: in x-gitswarm.backup of service %s, or backup: false",
+			bytesize.Text(size), bytesize.Text(backuppolicy.MaxLiveSize), s.service.Name())
+	case free < 2*size:
+		return backupError{swarm.BackupNoSpace, fmt.Errorf("its snapshot needs %s of free disk space on %s, which has %s; free up space, or move the volume",
+			bytesize.Text(2*size), hostname(t.Store.View(), backup.From), bytesize.Text(free))}
+	}
+	return nil
+}
