@@ -49,8 +49,8 @@ func (m *Controller) readBackup(ctx context.Context, backup swarm.Backup, to io.
 }
 
 // ownBackups returns the backups that a target's schedule and retention policy apply to.
-func ownBackups(view *store.View, s target, volumeOf map[swarm.ServiceID]swarm.VolumeID) []swarm.Backup {
-	backups := excludeOtherServices(view.BackupsOf(s.volume), s.service, volumeOf)
+func ownBackups(view *store.View, s target, makers backupMakers) []swarm.Backup {
+	backups := excludeOtherServices(view.BackupsOf(s.volume), s.service, makers)
 	return slices.DeleteFunc(backups, func(b swarm.Backup) bool { return isForeign(view, b) || b.Temporary })
 }
 

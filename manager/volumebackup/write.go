@@ -86,8 +86,11 @@ var errNoStorage = errors.New("no node is available to store the backup; see `gi
 // again for the next best node.
 func (t *term) writeToCluster(ctx context.Context, backup *swarm.Backup, dump *swarm.ExecRequest) error {
 	view := t.Store.View()
-	nodes := t.storageNodes(ctx, view, backup.From, expectedSize(siblings(view, *backup)))
-	err := errNoStorage
+	nodes, err := t.withRoomFor(ctx, view, *backup, t.storageNodes(ctx, view, backup.From, expectedSize(siblings(view, *backup))))
+	if err != nil {
+		return err
+	}
+	err = errNoStorage
 	for _, c := range nodes[:min(len(nodes), maxAttempts)] {
 		if backup.Node != c.node { // the record names the node, so that an interrupted write is cleaned up
 			backup.Node = c.node
