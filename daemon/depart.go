@@ -172,7 +172,6 @@ func clearNode(ctx context.Context, config Config, keepBuildCache bool) error {
 	for _, container := range found {
 		errs = append(errs, containers.Remove(ctx, container.ID))
 	}
-	errs = append(errs, containers.PruneAnonymousVolumes(func() []swarm.TaskID { return nil }))
 	return errors.Join(append(errs, containers.Sweep(ctx, func(swarm.TaskID) bool { return false }), links.Destroy(ctx), containers.Close())...)
 }
 

@@ -25,7 +25,7 @@ func TestMissingRequirementIsReportedWhileWaiting(t *testing.T) {
 
 func TestClearFailsWithoutRuntime(t *testing.T) {
 	config := Config{DataDir: t.TempDir(), RunDir: t.TempDir(), Runtime: "no-such-runtime"}
-	if err := Clear(t.Context(), config); !errors.Is(err, runtime.ErrMissing) {
+	if _, err := Clear(t.Context(), config); !errors.Is(err, runtime.ErrMissing) {
 		t.Errorf("Clear returned %v, want ErrMissing", err)
 	}
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -17,13 +18,13 @@ func leaveCommand(a *cli.App) *cobra.Command {
 		Use:   "leave",
 		Short: "Remove this node from its cluster",
 		Long: "Remove this node from its cluster. The node stops its containers and deletes its copy of the cluster\n" +
-			"state, but keeps its volumes. Only those of a rehearsal are deleted.\n\n" +
+			"state, but keeps its volumes and backups. Only those of a rehearsal are deleted.\n\n" +
 			"If the node has the current data of a volume, or runs a database in a host directory, the command refuses and\n" +
 			"names the data. Run `gitswarm node drain` first, or pass --force to take the data out of the cluster.\n\n" +
 			"If the node is a manager, demote it to a worker first, so that the remaining managers keep quorum (the\n" +
 			"majority that they need to make changes). A manager can leave only if you pass --force.\n\n" +
-			"If the daemon is not running, --force deletes everything that gitswarm stores on this node: containers,\n" +
-			"networks, volumes and the Raft log. Data that exists only on this node is lost.",
+			"If the daemon is not running, pass --force. The command then also deletes the node's images and caches.\n" +
+			"To delete the volumes and backups too, remove the data directory afterwards.",
 		Example: "  gitswarm leave\n  systemctl disable --now gitswarm && gitswarm leave --force",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -41,12 +42,16 @@ func leaveCommand(a *cli.App) *cobra.Command {
 			case !errors.Is(err, cli.ErrUnreachable):
 				return err
 			case !force:
-				return errors.New("leave: the daemon is not running; use --force to delete this node's Raft log and all of its containers and volumes")
+				return errors.New("leave: the daemon is not running; use --force to delete this node's containers and cluster state, and keep its volumes")
 			}
-			if err := daemon.Clear(cmd.Context(), config); err != nil {
+			kept, err := daemon.Clear(cmd.Context(), config)
+			if err != nil {
 				return err
 			}
-			fmt.Fprintln(a.Stderr, "deleted gitswarm's containers, networks, volumes and cluster state on this host")
+			fmt.Fprintln(a.Stderr, "deleted gitswarm's containers, networks, images and cluster state on this host")
+			if len(kept) > 0 {
+				fmt.Fprintln(a.Stderr, "kept the data in", strings.Join(kept, " and "))
+			}
 			return nil
 		},
 	}
@@ -54,6 +59,6 @@ func leaveCommand(a *cli.App) *cobra.Command {
 	f.StringVar(&flags.dataDir, "data-dir", daemon.DefaultDataDir, "the daemon's --data-dir")
 	f.StringVar(&flags.runDir, "run-dir", daemon.DefaultRunDir, "the daemon's --run-dir")
 	f.StringVar(&flags.containerd, "containerd", "", "the daemon's --containerd")
-	f.BoolVar(&force, "force", false, "leave even if this node is a manager, has volumes, or the daemon is not running; data that exists only on this node is lost")
+	f.BoolVar(&force, "force", false, "leave even if this node is a manager, has volumes, or the daemon is not running; its volumes and backups stay on the host")
 	return cmd
 }
