@@ -105,3 +105,40 @@ func TestCopyOnRejoinedNodeSuggestsAdopt(t *testing.T) {
 	must(t, err)
 	s.until("db runs on spare", func(v *store.View) bool { return replicas(v, "shop")["spare"] == 1 })
 }
+
+func TestRestoredClusterDoesNotServeAReturnedNodesVolumeWhileAWorkerMayHaveNewerData(t *testing.T) {
+	old := swarm.VolumeStamp{UID: "a", Generation: 1}
+	for name, c := range map[string]struct {
+		returned, ofWorker bool
+		spare              swarm.VolumeReport
+		runsOn             swarm.NodeID // empty if the replica is not interrupted
+	}{
+		"the worker has newer data": {true, true, storeCopy(old.Next(time.Now())), "spare"},
+		"the worker has none":       {true, true, swarm.VolumeReport{}, "n1"},
+		"the node was never away":   {ofWorker: true},
+		"only a manager is missing": {returned: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, _ := siteWithVolume(t, database("store"))
+			s.reportVolumes("n1", storeCopy(old))
+			cluster, _ := s.config.Store.View().Cluster()
+			cluster.Epoch = cluster.Epoch.Next(time.Now(), "n1", false)
+			s.propose(store.Command{PutCluster: &cluster})
+			s.reportVolumes("n1", swarm.VolumeReport{Awaited: true, OfWorker: true})
+			s.reportVolumes("spare", swarm.VolumeReport{Awaited: true, OfWorker: c.ofWorker})
+			s.set("n1", "", func(n *swarm.Node) { n.Description.Volumes, n.Returned = new(storeCopy(old)), c.returned })
+			if serves := replicas(s.config.Store.View(), "shop")["n1"] == 1; serves != (c.runsOn == "") {
+				t.Fatalf("the replica serves when its node has reported: %t", serves)
+			} else if serves {
+				return
+			}
+			s.until("db waits for the worker", func(v *store.View) bool {
+				return slices.ContainsFunc(v.Tasks("shop"), func(task swarm.Task) bool {
+					return strings.Contains(task.Status.Message, "gitswarm node rm --force spare")
+				})
+			})
+			s.reportVolumes("spare", c.spare)
+			s.waitForReplicaOn(c.runsOn)
+		})
+	}
+}

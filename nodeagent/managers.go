@@ -10,6 +10,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/util/backoff"
@@ -50,6 +51,7 @@ type managers struct {
 	from   string          // as in savedManagers, of the newest connection
 	parted time.Time       // since when there is no session; zero while there is one
 	heard  wire.Discovered // nearby, while none answered
+	met    atomic.Bool     // there has been a session since the agent started
 }
 
 // Managers returns the addresses of managers that the agent knows, host:port. Those
@@ -96,6 +98,7 @@ func (m *managers) meet(welcome wire.Welcome) error {
 		return err
 	}
 	m.parted = time.Time{}
+	m.met.Store(true)
 	m.heard.Reset()
 	return nil
 }

@@ -110,7 +110,7 @@ func (a *Agent) greet(stream wire.Stream[wire.FromAgent, wire.FromManager], desc
 	a.mu.Lock()
 	hello := wire.Hello{Node: a.config.Node, Description: description, Index: a.held.Index, Hash: a.held.Hash, Papers: a.papers(), Keyed: true}
 	a.mu.Unlock()
-	hello.Interrupted = a.outbox.interrupted()
+	hello.Interrupted, hello.Restarted = a.outbox.interrupted(), !a.managers.met.Load()
 	if err := stream.Send(&wire.FromAgent{Hello: &hello}); err != nil && !errors.Is(err, io.EOF) { // EOF: it was refused, and Recv says why
 		return wire.Welcome{}, fmt.Errorf("send hello: %w", err)
 	}

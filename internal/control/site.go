@@ -27,7 +27,7 @@ type SiteRestoreRequest struct {
 	Source       BucketSource `json:"source"`
 	State        string       `json:"state,omitempty" maxLength:"64" doc:"ID of a state backup; defaults to the newest intact one"`
 	Rehearsal    bool         `json:"rehearsal,omitempty" doc:"make an isolated trial copy with read-only backup targets"`
-	WaitForNodes string       `json:"waitForNodes,omitempty" maxLength:"32" doc:"time for surviving nodes to reconnect before volumes are restored, such as 10s"`
+	WaitForNodes string       `json:"waitForNodes,omitempty" maxLength:"32" doc:"maximum time for old workers to reconnect before volumes are restored; defaults to 90s"`
 }
 
 // SiteRestoring is a validated SiteRestoreRequest.

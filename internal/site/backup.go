@@ -73,7 +73,7 @@ func (t *term) currentDigest(view *store.View, now time.Time) swarm.Digest {
 func digestOf(view *store.View) swarm.Digest {
 	cluster, _ := view.Cluster()
 	parts := []any{cluster.Version, view.Secrets(), view.AgeKeys(), view.Registries(), view.Tokens(), view.BackupTargets(), view.Receivers()}
-	parts = append(parts, view.AllVariables())
+	parts = append(parts, view.AllVariables(), view.StateBackup(swarm.NoBackupTarget).KeySaved)
 	for _, generated := range view.AllGenerated() {
 		if generated.Preview == "" {
 			parts = append(parts, generated.Stack, generated.Content)

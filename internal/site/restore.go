@@ -146,6 +146,7 @@ func (r Request) restore(ctx context.Context, state State, key backup.Key) (rest
 // plan returns the changes that make a state the start of a recovery.
 func (r Request) plan(ctx context.Context, header backup.Header, view *store.View, content *blobs.Blobs) (site store.Site, err error) {
 	if r.Rehearsal {
+		r.WaitForNodes = 0 // no old node can connect
 		site.Rehearsal, err = rehearsalOf(view, r.Bootstrap, r.Place.Now)
 	} else {
 		err = checkManagersLost(ctx, view)

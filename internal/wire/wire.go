@@ -49,6 +49,8 @@ type Hello struct {
 
 	// Interrupted lists up to MaxReports tasks that have ended or are unready, as after a reboot.
 	Interrupted []Report `cbor:"7,keyasint,omitempty"`
+
+	Restarted bool `cbor:"430,keyasint,omitempty"` // the agent has had no session since it started
 }
 
 // Papers is what a node's certificate says, by the node's own word: it proves

@@ -24,6 +24,7 @@ func (s *Server) siteRoutes(to router) {
 
 func (s *Server) restoreSite(ctx context.Context, in *struct{ Body SiteRestoreRequest }) (*body[SiteRestored], error) {
 	r := SiteRestoring{Addresses: addressesOf(in.Body.Reach), Source: in.Body.Source, State: in.Body.State, Rehearsal: in.Body.Rehearsal}
+	r.WaitForNodes = recovery.DefaultWaitForNodes
 	if text := in.Body.WaitForNodes; text != "" {
 		var err error
 		if r.WaitForNodes, err = time.ParseDuration(text); err != nil || r.WaitForNodes < 0 {

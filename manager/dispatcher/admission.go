@@ -116,6 +116,7 @@ func (a *admission) register(ctx context.Context, hello wire.Hello, update swarm
 		return nil
 	}
 	update.ID, update.State, update.Description = hello.Node, swarm.NodeReady, hello.Description
+	update.Returned = hello.Restarted && node.AwaitsVolumeReport() // a command omits it while a manager is older
 	if !known {
 		update.Availability, update.Role = swarm.NodeActive, a.role
 	}

@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/gitswarm/gitswarm/manager/scheduler"
@@ -39,4 +40,20 @@ func blockUntilRecovered(w *scheduler.Wanted, view *store.View, id swarm.VolumeI
 			w.Blocked = "volume " + view.VolumeName(id).Shown() + " has not been restored yet. To see why, run `gitswarm cluster restore --follow`"
 		}
 	}
+}
+
+// unconfirmed explains why a restored cluster does not use one of the volumes yet, or returns "".
+func unconfirmed(view *store.View, nodes []swarm.Node, volumes []swarm.KeptVolume) string {
+	for _, v := range volumes {
+		home := nodeIn(nodes, v.Node)
+		if !home.Returned || home.AwaitsVolumeReport() {
+			continue
+		}
+		cluster, _ := view.Cluster()
+		if awaited, ok := v.Unconfirmed(home, nodes, cluster.Epoch); ok {
+			return fmt.Sprintf("volume %s on %s may be outdated: %s has not connected since the restore. %s",
+				view.VolumeName(v.ID).Shown(), hostnameIn(nodes, v.Node), hostnameIn(nodes, awaited.ID), startOrRemove(awaited.ID))
+		}
+	}
+	return ""
 }

@@ -85,9 +85,10 @@ func (s Snapshot) supersededCheck(target string) DataCheck {
 	}
 }
 
-// recoveryProblems reports that the cluster is a rehearsal, and the volumes that are still lost
-// after the whole cluster was restored from a backup target.
-func (s Snapshot) recoveryProblems() (found []Problem) {
+// recoveryProblems reports a state that could not be recovered, that the cluster is a rehearsal, and the
+// volumes that are still lost after the whole cluster was restored from a backup target.
+func (s Snapshot) recoveryProblems() []Problem {
+	found := s.stateCopyProblems()
 	if s.Rehearsal {
 		found = append(found, Problem{
 			Code: codeClusterRehearsal, Subject: "cluster",

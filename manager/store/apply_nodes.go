@@ -52,6 +52,9 @@ func (ch *change) putNode(node swarm.Node) error {
 	if node.Description.Volumes != nil {
 		ch.observeVolumes(next)
 	}
+	if next.Returned && old.AwaitsVolumeReport() && !next.AwaitsVolumeReport() {
+		ch.stopUnconfirmed(next)
+	}
 	ch.marks.written(node.ID)
 	return nil
 }
@@ -92,6 +95,7 @@ func observe(next *swarm.Node, seen swarm.Node) {
 	if seen.Claim.Instance != "" {
 		next.Claim = seen.Claim
 	}
+	next.Returned = next.Returned || seen.Returned
 	if seen.Former != nil {
 		next.Former = seen.Former
 	}

@@ -85,8 +85,9 @@ func load(cfg Config, from io.Reader, now time.Time, plan func(*View) (Site, err
 func awaitVolumeReports(db *memdb.MemDB, self swarm.NodeID) {
 	txn := db.Txn(true)
 	for _, node := range list[swarm.Node](txn, tableNodes, byID) {
-		if node.Description.Volumes = nil; node.ID != self {
-			node.Description.Volumes = &swarm.VolumeReport{Awaited: true}
+		if node.Description.Volumes, node.Returned = nil, false; node.ID != self {
+			node.Description.Volumes = &swarm.VolumeReport{Awaited: true, OfWorker: node.Role != swarm.RoleManager}
+			node.Returned = node.State == swarm.NodeDown
 		}
 		put(txn, tableNodes, node)
 	}

@@ -59,8 +59,8 @@ func (b *bucket) backups(ctx context.Context) (map[string]string, error) {
 	return byID, err
 }
 
-// decode checks that an object can be decrypted and decompressed. It returns the backup as a node
-// stores it: a plain dump, or a compressed archive.
+// decode checks that an object can be decrypted and decompressed. It returns the backup's
+// contents: a plain dump, or a compressed archive.
 func (b *bucket) decode(object []byte, archive bool) ([]byte, error) {
 	decrypted, err := age.Decrypt(bytes.NewReader(object), b.key...)
 	if err != nil {

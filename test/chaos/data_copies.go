@@ -1,15 +1,19 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
+
+	"filippo.io/age"
 
 	"github.com/gitswarm/gitswarm/internal/testutil/seaweed"
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
@@ -41,7 +45,7 @@ func (d *dataRun) watchCopies(ctx context.Context) {
 			if file := files[b.ID]; file != "" && !verified[file] {
 				data, err := os.ReadFile(file)
 				if verified[file] = err == nil; err == nil { // else it has just expired
-					d.verifyBackup("backup "+b.ID+" on a node", b, data)
+					d.verifyFile("backup "+b.ID+" on a node", b, data)
 				}
 			}
 			if key := objects[b.ID]; key != "" && !verified[key] {
@@ -81,6 +85,20 @@ func deletedBackup(good []backupRecord, onNodes, inBucket []string) string {
 		}
 	}
 	return ""
+}
+
+// verifyFile reads a backup from a node without gitswarm. The target's key opens it too.
+func (d *dataRun) verifyFile(name string, b backupRecord, file []byte) {
+	var data []byte
+	contents, err := age.Decrypt(bytes.NewReader(file), d.bucket.key...)
+	if err == nil {
+		data, err = io.ReadAll(contents)
+	}
+	if err != nil {
+		d.failf(checkCorrupt, "%s: %v", name, err)
+		return
+	}
+	d.verifyBackup(name, b, data)
 }
 
 // verifyObject reads a backup from the bucket without gitswarm, and reports whether it could.

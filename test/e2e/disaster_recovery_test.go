@@ -39,7 +39,7 @@ func TestDisasterRecoveryCommandsWork(t *testing.T) {
 	r.deployShop()
 
 	const before = "Back up the cluster"
-	r.runNext(r.m1, before, "openssl", 0)
+	r.runNext(r.m1, before, "gitswarm backup key", 0)
 	r.runNext(r.m1, before, "gitswarm cluster backup", 0)
 	r.unlockManager()
 	r.replaceCorruptLog()

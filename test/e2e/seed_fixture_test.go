@@ -220,10 +220,10 @@ func (s *plantedShop) expectNoAddress(where, text string) {
 }
 
 // expectOnlyProductionHasAddresses searches every file of the node. It must find all addresses in production's
-// volumes and in its backups, which shows that the search works, and none anywhere else.
+// volumes, which shows that the search works, and none anywhere else.
 func (s *plantedShop) expectOnlyProductionHasAddresses() {
 	s.t.Helper()
-	production := map[string]map[string]bool{"data/volumes/shop/": {}, "data/backups/shop/": {}}
+	production := map[string]map[string]bool{"data/volumes/shop/": {}}
 	must(s.t, fs.WalkDir(os.DirFS(s.dir), ".", func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || !entry.Type().IsRegular() {
 			return nil // it was removed meanwhile, or is not a file

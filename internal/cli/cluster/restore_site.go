@@ -46,7 +46,8 @@ func (f *restoreFlags) add(cmd *cobra.Command) {
 	flags.StringVar(&f.state, "state", "", "ID of the state backup in the bucket (default: the newest intact one)")
 	flags.BoolVar(&f.list, "list", false, "list the state backups in the bucket and restore nothing")
 	flags.BoolVar(&f.rehearsal, "rehearsal", false, "make an isolated trial copy that never writes to the bucket; the original cluster may keep running")
-	flags.DurationVar(&f.waitForNodes, "wait-for-nodes", 10*time.Second, "time for surviving nodes to reconnect before their volumes are restored from the bucket")
+	flags.DurationVar(&f.waitForNodes, "wait-for-nodes", recovery.DefaultWaitForNodes,
+		"maximum time for old workers to reconnect before volumes are restored from the bucket")
 	flags.BoolVar(&f.follow, "follow", false, "show the progress of a restore from a bucket that was started earlier")
 }
 

@@ -16,6 +16,10 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
+// DefaultWaitForNodes is how long old workers may take to reconnect before volumes are restored. A worker looks
+// for a manager at a new address only after a minute without one.
+const DefaultWaitForNodes = 90 * time.Second
+
 const (
 	maxRunning     = 4 // concurrent restores; a new site often has a single node at first
 	maxFailures    = 3 // of a volume's restores, before it is left to an operator
@@ -251,6 +255,7 @@ func (in Input) attempt(v Facts, failed []swarm.Restore) (progress LostVolume, d
 			failures++
 		}
 	}
+	survivor, mayReconnect := swarm.AwaitedWorker(in.Nodes) // any may have the volume, a standby copy or a newer backup
 	switch {
 	case last.Staging.Failure == swarm.RestoreCanceled:
 		return LostVolume{State: Failed, Detail: "its restore was canceled", Remedy: again}, false
@@ -260,8 +265,9 @@ func (in Input) attempt(v Facts, failed []swarm.Restore) (progress LostVolume, d
 		return LostVolume{State: Waiting, Detail: "its service cannot start: " + v.Image.Problem, Remedy: v.Image.Remedy}, false
 	case v.Image.Lost:
 		return LostVolume{State: Pending, Detail: "waiting for the image of its service"}, false
-	case in.Now.Before(in.Recovery.After):
-		return LostVolume{State: Pending, Detail: "waiting for its node to reconnect"}, false
+	case mayReconnect && in.Now.Before(in.Recovery.After):
+		return LostVolume{State: Pending, Detail: fmt.Sprintf("waiting up to %s for old workers such as %s, which may have newer data",
+			in.Recovery.After.Sub(in.Recovery.Began), in.hostname(survivor.ID))}, false
 	case failures > 0 && in.Now.Sub(last.Since) < restoreBackoff:
 		return LostVolume{State: Pending, Detail: fmt.Sprintf("attempt %d of %d failed: %s", failures, maxFailures, last.Problem)}, false
 	case refusal.NoNode && slices.ContainsFunc(in.Nodes, func(n swarm.Node) bool { return n.State == swarm.NodeReady }):

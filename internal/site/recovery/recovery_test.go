@@ -21,7 +21,7 @@ func offsiteBackup(id string) swarm.Backup {
 func lostSite() Input {
 	local := offsiteBackup("3")
 	local.Offsite = swarm.OffsiteCopy{}
-	awaited := swarm.NodeDescription{Volumes: &swarm.VolumeReport{Awaited: true}}
+	awaited := swarm.NodeDescription{Volumes: &swarm.VolumeReport{Awaited: true, OfWorker: true}}
 	return Input{
 		Now: began.Add(time.Minute), Recovery: swarm.SiteRecovery{Began: began, After: began.Add(10 * time.Second)},
 		Nodes:   []swarm.Node{{ID: "new", State: swarm.NodeReady}, {ID: "old", State: swarm.NodeDown, Description: awaited}, {ID: "other", State: swarm.NodeDown}},
@@ -63,6 +63,10 @@ func TestDecide(t *testing.T) {
 			in.Recovery.Unlisted, v.Backups, v.Windows = []string{"s3"}, nil, windowUntil(began, "")
 		}, Waiting, "", "volume restore"},
 		{"nodes get time to reconnect", func(in *Input, _ *Facts) { in.Now = began }, Pending, "", ""},
+		{"any worker may have newer data", func(in *Input, _ *Facts) {
+			in.Now, in.Nodes[1].Description, in.Nodes[2].Description = began, swarm.NodeDescription{}, in.Nodes[1].Description
+		}, Pending, "", ""},
+		{"nothing waits for the old managers", func(in *Input, _ *Facts) { in.Now, in.Nodes[1].Description.Volumes.OfWorker = began, false }, Pending, "2", ""},
 		{"a returned node keeps its data", func(in *Input, _ *Facts) { in.Nodes[1] = returned }, Resolved, "", ""},
 		{"a node that returned without the files does not count", func(in *Input, v *Facts) {
 			in.Nodes[1], v.Records[0].Fault = returned, swarm.VolumeMissing
