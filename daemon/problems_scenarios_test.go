@@ -314,6 +314,11 @@ var problemScenarios = map[status.Code]problemScenario{
 	"cluster-restoring": always(func(c *problemCluster) {
 		c.StateBackups = []swarm.StateBackup{{Target: "s3", Recovering: []swarm.VolumeID{"shop/data"}}}
 	}),
+	"no-state-backup": always(func(c *problemCluster) {
+		c.Nodes[0].Role, c.StateBackups = swarm.RoleManager, []swarm.StateBackup{{Target: swarm.NoBackupTarget, Problem: "the disk is full"}}
+	}),
+	"backup-key-unsaved": always(func(c *problemCluster) { c.Nodes[0].Role = swarm.RoleManager }),
+
 	"cluster-rehearsal": always(func(c *problemCluster) { c.Rehearsal = true }),
 }
 

@@ -25,6 +25,7 @@ func pinToData(w *scheduler.Wanted, view *store.View, stackView reconciler.View,
 		} else if len(intact) == 1 {
 			w.Blocked = cmp.Or(w.Blocked, foundElsewhere(view, nodes, intact[0]))
 		}
+		w.Blocked = cmp.Or(w.Blocked, unconfirmed(view, nodes, intact))
 		return true
 	}
 
