@@ -127,13 +127,15 @@ func TestSidecarWaitsWithAReplicaThatHasWritten(t *testing.T) {
 
 func TestRenameNeedsApprovalOnlyIfAReplicaHasWritten(t *testing.T) {
 	for _, written := range []bool{false, true} {
-		s := siteWithImageVolumes(t, swarm.Level, anonymousData)
-		s.reportWrites(false, written)
-		s.pushAndSync(map[string]string{"shop/compose.yaml": strings.Replace(anonymousData, "{db:", "{store:", 1)})
-		record, _ := s.config.Store.View().Stack("shop")
-		if asks := record.Problem != nil && strings.Contains(record.Problem.Text, "shop/db.data"); asks != written {
-			t.Errorf("written: %t, but the problem is %+v", written, record.Problem)
-		}
+		t.Run(fmt.Sprint(written), func(t *testing.T) {
+			s := siteWithImageVolumes(t, swarm.Level, anonymousData)
+			s.reportWrites(false, written)
+			s.pushAndSync(map[string]string{"shop/compose.yaml": strings.Replace(anonymousData, "{db:", "{store:", 1)})
+			record, _ := s.config.Store.View().Stack("shop")
+			if asks := record.Problem != nil && strings.Contains(record.Problem.Text, "shop/db.data"); asks != written {
+				t.Errorf("the problem is %+v", record.Problem)
+			}
+		})
 	}
 }
 
