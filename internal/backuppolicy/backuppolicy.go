@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/dbserver"
@@ -199,15 +198,6 @@ func DumpType(stack swarm.StackName, service *swarm.Service, volume swarm.Volume
 		return server.Type
 	}
 	return ""
-}
-
-// PrefersFiles reports whether a snapshot of a server's files is a better backup than its dump. Only a replica
-// set of MongoDB can be dumped consistently while it is written to.
-func PrefersFiles(s *swarm.Service) bool {
-	mayReplicate := func(arg string) bool {
-		return strings.Contains(arg, "--replSet") || strings.Contains(arg, "--config") || arg == "-f"
-	}
-	return s.Backup.Type == swarm.MongoDB && !slices.ContainsFunc(slices.Concat(s.Task.Entrypoint, s.Task.Command), mayReplicate)
 }
 
 // canFollowLog reports whether the definition of a service allows continuous backups. Its server may still refuse.

@@ -33,6 +33,15 @@ func (a liveAgents) MeasureVolume(context.Context, swarm.NodeID, swarm.VolumeID)
 	return a.size, 1 << 40, nil
 }
 
+// Command prints the data under "gaps" for the check of a dump, which is the only command with redacted output.
+func (a liveAgents) Command(ctx context.Context, request swarm.ExecRequest, input io.Reader, output io.Writer) error {
+	if request.Whole {
+		return a.agents.Command(ctx, request, input, output)
+	}
+	_, err := io.WriteString(output, a.get("gaps"))
+	return err
+}
+
 // withoutKeys runs a test in a cluster whose service has no x-gitswarm.backup. The dump of a database is the operation "sh".
 func withoutKeys(t *testing.T, image string, size int64, test func(*cluster)) {
 	inCluster(t, archives(), func(c *cluster) {
@@ -80,6 +89,17 @@ func TestDefaultDumpThatFailsIsReplacedByTheFiles(t *testing.T) {
 		c.want("a good live backup", b.Good() && b.Files && b.Live && b.Type == "", true)
 		c.want("the warning has the cause", strings.Contains(b.Warning, "access denied"), true)
 		c.want("draining", c.draining(), "")
+	})
+}
+
+func TestIncompleteDumpIsMadeOnlyIfTheFilesCannotBeCopied(t *testing.T) {
+	withoutKeys(t, "mariadb:11", 4, func(c *cluster) {
+		c.set("gaps", "the dump omits database logs\n")
+		c.advance(scheduleInterval)
+		c.want("a good live backup", c.lastBackup().Good() && c.lastBackup().Live, true)
+		c.fail("pack live", errInjected)
+		c.skip(24 * time.Hour)
+		c.want("a good dump", c.lastBackup().Good() && !c.lastBackup().Files, true)
 	})
 }
 

@@ -37,20 +37,26 @@ func (t *term) forRecoveryPoint(view *store.View, s target, canWait bool) target
 	return s
 }
 
-// writeOrFallBack is write for a backup outside a set. If nobody has chosen a dump and it fails, as in an image
-// without a client or with an unknown password, a live backup takes its place.
+// writeOrFallBack is write for a backup outside a set. If nobody has chosen a dump, a live backup takes its place
+// when it would be incomplete or when it fails, as in an image without a client or with an unknown password.
 func (t *term) writeOrFallBack(ctx context.Context, backup *swarm.Backup, s target, task swarm.TaskID) error {
 	if backup.Live {
 		return t.writeLive(ctx, backup, s, task)
 	}
-	if s.automatic && unasked(*backup) && backuppolicy.PrefersFiles(&s.spec) && t.copiesLive(t.Store.View(), backup.From) &&
-		t.checkLive(ctx, *backup, s) == nil {
-		return t.writeInstead(ctx, backup, s, task)
+	if backup.Files || !s.automatic || !t.copiesLive(t.Store.View(), backup.From) {
+		return t.write(ctx, backup, s, task)
+	}
+	if dump := *backup; unasked(dump) && t.dumpHasGaps(ctx, s, task) {
+		if err := t.writeInstead(ctx, backup, s, task); err == nil || ctx.Err() != nil {
+			return err
+		}
+		*backup = dump // which is better than nothing
+		if err := t.put(ctx, dump); err != nil {
+			return err
+		}
 	}
 	dumpErr := t.write(ctx, backup, s, task)
-	_, classified := errors.AsType[backupError](dumpErr)
-	dumpFailed := dumpErr != nil && !backup.Files && !classified && ctx.Err() == nil
-	if !dumpFailed || !s.automatic || !t.copiesLive(t.Store.View(), backup.From) {
+	if _, classified := errors.AsType[backupError](dumpErr); dumpErr == nil || classified || ctx.Err() != nil {
 		return dumpErr
 	}
 	if err := t.writeInstead(ctx, backup, s, task); err != nil {
@@ -58,6 +64,16 @@ func (t *term) writeOrFallBack(ctx context.Context, backup *swarm.Backup, s targ
 	}
 	backup.Warning = fmt.Sprintf("it has the database's files, because the dump failed: %v", dumpErr)
 	return nil
+}
+
+// dumpHasGaps reports whether a dump would lack what the files have: MySQL's without the root password, and that of a
+// standalone MongoDB. PostgreSQL's continuous backups need its dumps, and Redis may not have saved its data.
+func (t *term) dumpHasGaps(ctx context.Context, s target, task swarm.TaskID) bool {
+	if s.policy.Type == swarm.Postgres || s.policy.Type == swarm.Redis {
+		return false
+	}
+	env, err := t.databaseEnv(ctx, s.policy.Type, s.spec.Task)
+	return err == nil && t.dumpWarning(ctx, s.policy.Type, swarm.ExecRequest{Task: task, Env: env}) != ""
 }
 
 // writeInstead turns a dump into a live backup.
