@@ -199,7 +199,7 @@ func (s Snapshot) dumpWarnings() (found []Problem) {
 	for _, r := range s.examined() {
 		for _, p := range s.protectedVolumes(r) {
 			newest, _ := completed(p.list()).Newest()
-			if warning := newest.Backup.Warning; warning != "" && len(p.backedUpBy) > 0 && r.Preview == nil {
+			if warning := newest.Backup.Warning; warning != "" && !newest.Backup.Live && len(p.backedUpBy) > 0 && r.Preview == nil {
 				found = append(found, Problem{
 					Code: codeBackupPartial, Stack: r.Name, Subject: s.shown(p.id),
 					Text: "its backup is incomplete: " + warning, Action: action(viewVolume, "backup ls", s.shown(p.id)),
