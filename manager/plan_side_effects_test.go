@@ -49,11 +49,14 @@ func TestPlanSaysThatANewFileBackupStopsTheService(t *testing.T) {
 	stack := func(backup string) map[string]string {
 		return map[string]string{"shop/compose.yaml": web("1", "    volumes: ['data:/data']\n"+backup) + "volumes: {data: {}}\n"}
 	}
-	const stops, files = "each backup stops web while it archives the files of volume data", "    x-gitswarm: {backup: {keep: 3}}\n"
+	const stops, files = "each backup stops web while it archives the files of volume data", "    x-gitswarm: {backup: {schedule: '@daily'}}\n"
 	s.push(stack(""))
 	s.healthy("shop")
 	if got := s.plannedFindings(t, "files", "shop", stack(files)); !strings.Contains(got, stops) {
 		t.Errorf("a file backup: %s", got)
+	}
+	if got := s.plannedFindings(t, "live", "shop", stack("    x-gitswarm: {backup: {keep: 3}}\n")); strings.Contains(got, "stops") {
+		t.Errorf("a default file backup: %s", got)
 	}
 	if got := s.plannedFindings(t, "dump", "shop", stack("    x-gitswarm: {backup: {type: postgres}}\n")); strings.Contains(got, "stops") {
 		t.Errorf("a dump: %s", got)

@@ -96,7 +96,9 @@ func declared(stack swarm.StackName, service *swarm.Service) Policy {
 	backup := *service.Backup
 	p := Policy{Service: *service, Volume: swarm.NewVolumeID(stack, backup.Volume), Declared: true}
 	p.Backup, p.Automatic = &backup, backup.Schedule == "" && !backup.Dumps()
-	if p.Automatic && !backup.Incremental && backup.Mask == nil && len(backup.Verify.Command) == 0 { // those were written for files
+	if backup.Continuous > 0 {
+		backup.Type = swarm.Postgres
+	} else if p.Automatic && !backup.Incremental && backup.Mask == nil && len(backup.Verify.Command) == 0 { // those were written for files
 		backup.Type = DumpType(stack, service, p.Volume)
 	}
 	backup.Schedule = cmp.Or(backup.Schedule, Schedule)

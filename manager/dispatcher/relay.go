@@ -15,6 +15,9 @@ import (
 // that leads, and the one that has the session.
 const maxPassed = 2
 
+// ErrNotConnected means that a node has no session. It may not be marked as down yet.
+var ErrNotConnected = errors.New("not connected to any manager")
+
 // find returns the address of the manager to ask for a stream of the node; none
 // means this one. A node that is not down has a moment to connect: after a
 // manager went, its agents have yet to find another.
@@ -32,7 +35,7 @@ func (s *streams) find(ctx context.Context, node swarm.NodeID, passed int) (addr
 		select {
 		case <-changed:
 		case <-late.C:
-			return "", fmt.Errorf("node %q is not connected to any manager", node)
+			return "", fmt.Errorf("node %q is %w", node, ErrNotConnected)
 		case <-ctx.Done():
 			return "", ctx.Err()
 		}

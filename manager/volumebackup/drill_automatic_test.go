@@ -2,6 +2,7 @@ package volumebackup
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -187,6 +188,14 @@ func TestAutomaticDrillBlamesOnlyTheBackup(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestDrillOnANodeThatHasJustDiedBlamesNoBackup(t *testing.T) {
+	inAutomatic(t, dumps(), func(c restorable) {
+		c.fail("load", fmt.Errorf("node n1 is %w", dispatcher.ErrNotConnected))
+		c.advance(time.Minute)
+		c.want("results", c.drillResults(), "-")
+	})
 }
 
 type secretPart []byte

@@ -16,6 +16,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/seeding"
 	"github.com/gitswarm/gitswarm/internal/wire"
+	"github.com/gitswarm/gitswarm/manager/dispatcher"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -225,7 +226,7 @@ func (t *term) failureKind(job restoreJob, cause error) swarm.RestoreFailure {
 	timedOut := errors.Is(cause, context.DeadlineExceeded) // a net.Error too
 	view := t.Store.View()
 	node, _ := view.Node(job.To)
-	nodeFailed := node.State != swarm.NodeReady || node.Description.Instance != job.boot
+	nodeFailed := node.State != swarm.NodeReady || node.Description.Instance != job.boot || errors.Is(cause, dispatcher.ErrNotConnected)
 	if stack, exists := view.Stack(job.Service.Stack()); !exists || stack.Removing {
 		environment = true // a removal or rename may stop the task before it cancels the drill
 	}

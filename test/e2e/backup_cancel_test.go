@@ -36,6 +36,9 @@ volumes: {data: {}, reports: {}}
 			return string(args) == "/app\x00sleep\x00"+forever+"\x00"
 		})
 	}
+	w.until("the first scheduled dump runs", dumping)
+	w.run(0, "volume", "backup", "shop/data", "--cancel")
+	w.until("that dump has been killed", func() bool { return !dumping() })
 	request := w.command(t.Context(), "volume", "backup", "shop/data")
 	must(t, request.Start())
 	w.until("the dump runs", dumping)

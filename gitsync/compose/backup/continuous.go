@@ -4,6 +4,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/dbserver"
 	"github.com/gitswarm/gitswarm/internal/util/boolean"
 	"github.com/gitswarm/gitswarm/internal/util/duration"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -43,10 +44,17 @@ func CheckContinuous(services []swarm.Service, refuse func(service, key, format 
 				"remove it, and archive that cluster's log with pgBackRest or WAL-G")
 		case s.Mode.Job() || s.Schedule.Line != "":
 			refuse(s.Name, key, "needs a server that keeps running, not a job; remove it")
-		case s.Backup.Type != swarm.Postgres:
+		case !dumpsPostgres(&s):
 			refuse(s.Name, key, "requires type: postgres; for other data, remove it and use a frequent schedule:, such as @hourly")
 		case s.Backup.Target == swarm.NoBackupTarget:
 			refuse(s.Name, key, "requires a backup target, which stores the log; remove it, or remove target: none")
 		}
 	}
+}
+
+// dumpsPostgres reports whether a policy has the type postgres, or gets it by default.
+func dumpsPostgres(s *swarm.Service) bool {
+	server, _ := dbserver.Of(s)
+	byDefault := !s.Backup.Dumps() && s.Backup.Schedule == "" && !s.Backup.Incremental
+	return s.Backup.Type == swarm.Postgres || byDefault && server.Type == swarm.Postgres
 }

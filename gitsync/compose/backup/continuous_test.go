@@ -34,6 +34,8 @@ func TestContinuousNeedsOnePostgreSQLServerAndATarget(t *testing.T) {
 		{func(s *swarm.Service) { s.LeaderLock, s.Backup.Type = "leader", "" }, "Patroni"},
 		{func(s *swarm.Service) { s.Schedule.Line = "@daily" }, "not a job"},
 		{func(s *swarm.Service) { s.Backup.Type = swarm.MySQL }, "requires type: postgres"},
+		{func(s *swarm.Service) { s.Backup.Type, s.Task.Image = "", "postgres:18" }, ""},
+		{func(s *swarm.Service) { s.Backup.Type, s.Task.Image = "", "shop:1" }, "requires type: postgres"},
 		{func(s *swarm.Service) { s.Backup.Target = swarm.NoBackupTarget }, "remove target: none"},
 	} {
 		db := swarm.Service{Replicas: 1, Backup: &swarm.BackupPolicy{Type: swarm.Postgres, Continuous: time.Hour}}
