@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/gitswarm/gitswarm/internal/backupkey"
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/nodeagent/internal/datasize"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -52,7 +53,9 @@ func (a *Agent) measureData(ctx context.Context) []datasize.Item {
 	a.runtime.copies.EachDataDir(add)
 	backups, _ := fs.Glob(os.DirFS(a.config.Backups), "[^.]*/*") // the pattern is valid
 	for _, name := range backups {
-		add(swarm.DataBackups, swarm.VolumeID(name), filepath.Join(a.config.Backups, name))
+		if id := swarm.VolumeID(name); id != backupkey.States && id != backupkey.SpareKeys {
+			add(swarm.DataBackups, id, filepath.Join(a.config.Backups, name))
+		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, measureWait)
 	defer cancel()
