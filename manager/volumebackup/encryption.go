@@ -8,7 +8,6 @@ import (
 	"hash"
 	"io"
 	"slices"
-	"time"
 
 	"github.com/gitswarm/gitswarm/internal/backupkey"
 	"github.com/gitswarm/gitswarm/internal/control"
@@ -134,27 +133,4 @@ func (t *term) startEncryption(ctx context.Context) {
 		t.jobs.Start(ctx, "unencrypted backups", t.encryptStored)
 		t.startSpareKeyRemoval(ctx)
 	}
-}
-
-// encryptStored replaces the unencrypted files of earlier releases, one at a time. A file that cannot be
-// replaced, as on a full disk, stays usable.
-func (t *term) encryptStored(ctx context.Context) error {
-	var errs []error
-	for _, listed := range t.Store.View().Backups() {
-		if listed.Encrypted || listed.Node == "" || !listed.Good() {
-			continue
-		}
-		view, key := t.Store.View(), "encrypt "+backupName(listed)
-		b, _ := findBackup(view, listed.Volume, listed.ID)
-		unchanged := b.Good() && !b.Encrypted && b.Node == listed.Node
-		if !unchanged || !nodeReady(view, b.Node) || leaving(view, b.Node) || inUse(view, b) || t.retries.Waiting(key) {
-			continue
-		}
-		err := t.rewriteFile(ctx, b, b.Node)
-		t.retries.Record(key, err, time.Minute, 6*time.Hour)
-		if err != nil {
-			errs = append(errs, fmt.Errorf("encrypt backup %s of volume %s: %w", b.ID, b.Volume, err))
-		}
-	}
-	return errors.Join(errs...)
 }

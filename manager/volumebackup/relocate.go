@@ -90,6 +90,29 @@ func (t *term) moveBackup(ctx context.Context, view *store.View, b swarm.Backup)
 	return t.rewriteFile(ctx, b, nodes[0].node)
 }
 
+// encryptStored replaces the unencrypted files of earlier releases, one at a time. A file that cannot be
+// replaced, as on a full disk, stays usable.
+func (t *term) encryptStored(ctx context.Context) error {
+	var errs []error
+	for _, listed := range t.Store.View().Backups() {
+		if listed.Encrypted || listed.Node == "" || !listed.Good() {
+			continue
+		}
+		view, key := t.Store.View(), "encrypt "+backupName(listed)
+		b, _ := findBackup(view, listed.Volume, listed.ID)
+		unchanged := b.Good() && !b.Encrypted && b.Node == listed.Node
+		if !unchanged || !nodeReady(view, b.Node) || leaving(view, b.Node) || inUse(view, b) || t.retries.Waiting(key) {
+			continue
+		}
+		err := t.rewriteFile(ctx, b, b.Node)
+		t.retries.Record(key, err, time.Minute, 6*time.Hour)
+		if err != nil {
+			errs = append(errs, fmt.Errorf("encrypt backup %s of volume %s: %w", b.ID, b.Volume, err))
+		}
+	}
+	return errors.Join(errs...)
+}
+
 // rewriteFile stores a backup on a node in the current format, records that, and deletes the old file if it
 // is on another node.
 func (t *term) rewriteFile(ctx context.Context, b swarm.Backup, node swarm.NodeID) error {
