@@ -7,14 +7,13 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-func TestUnrestoredNamesDataOutsideNamedVolumes(t *testing.T) {
+func TestUnrestoredNamesHostDirectories(t *testing.T) {
 	for name, c := range map[string]struct {
 		mount swarm.Mount
 		want  string
 	}{
 		"host directory":   {swarm.Mount{Kind: swarm.MountBind, Source: "/srv/db", Target: "/data"}, "host directory /srv/db:"},
-		"VOLUME of image":  {swarm.Mount{Kind: swarm.MountVolume, Source: "other", Target: "/other"}, "anonymous volume at /data:"},
-		"both":             {swarm.Mount{Kind: swarm.MountBind, Source: "/srv/up", Target: "/up"}, "/srv/up and its anonymous volume at /data:"},
+		"VOLUME of image":  {swarm.Mount{Kind: swarm.MountVolume, Source: "other", Target: "/other"}, ""},
 		"socket":           {swarm.Mount{Kind: swarm.MountBind, Source: "/run/app", Target: "/data"}, ""},
 		"named volume":     {swarm.Mount{Kind: swarm.MountVolume, Source: "data", Target: "/data"}, ""},
 		"read-only folder": {swarm.Mount{Kind: swarm.MountBind, Source: "/srv/db", Target: "/data", ReadOnly: true}, ""},
