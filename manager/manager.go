@@ -166,7 +166,7 @@ func (l *leader) optionalControllers() (all []controller.Controller) {
 	c := &l.config
 	add := func(name string, lead func(context.Context) error) { all = append(all, controller.Wrap(name, lead)) }
 	if c.Backups != nil {
-		add("backups", func(ctx context.Context) error { return c.Backups.Lead(ctx, l.content, l.mountedOn) })
+		add("backups", func(ctx context.Context) error { return c.Backups.Lead(ctx, l.state.VolumeContent, l.mountedOn) })
 	}
 	if c.Hosts != nil {
 		add("certificates", c.Hosts.Lead)

@@ -209,3 +209,11 @@ func (w *worker) withFinalFiles(ctx context.Context, status swarm.TaskStatus) sw
 	status.EmptyMounts, status.DataChange = w.seen.EmptyMounts, cmp.Or(w.seen.DataChange, status.DataChange)
 	return status
 }
+
+// checkHostDirectory returns an error if a directory has lost its files. Its backup would evict the good ones.
+func (a *Agent) checkHostDirectory(dir string) error {
+	if lost, _ := a.hostDirs.Lost(context.Background(), hostwatch.Mount{Path: dir, Claimed: true}); lost { // the result is valid despite an error
+		return fmt.Errorf("host directory %s had files, and is now missing or empty", dir)
+	}
+	return nil
+}

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -196,6 +197,9 @@ func (a *Agent) checkVolumes(stack swarm.StackName, mounts []swarm.Mount) error 
 }
 
 func (a *Agent) checkVolume(id swarm.VolumeID) error {
+	if dir, is := hostdir.PathOf(id); is {
+		return a.checkHostDirectory(dir)
+	}
 	want, disk, exists, err := a.inspectVolume(id)
 	fault := want.Check(disk, exists)
 	if fault == "" && (err == nil || exists) { // a full disk prevents stamping, but the data is correct

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/nodeagent/internal/peerconn"
@@ -205,6 +206,9 @@ func (a *Agent) readersOf(volumes []swarm.VolumeID) map[swarm.TaskID]bool {
 	for _, w := range a.everyone() {
 		w.mu.Lock()
 		readers[w.id] = w.spec != nil && !slices.ContainsFunc(w.spec.Mounts, func(m swarm.Mount) bool {
+			if m.Kind == swarm.MountBind {
+				return !m.ReadOnly && slices.ContainsFunc(volumes, hostdir.IsVolume)
+			}
 			return m.Kind == swarm.MountVolume && !m.ReadOnly && slices.Contains(volumes, swarm.NewVolumeID(w.id.VolumeStack(w.task.Service), m.Source))
 		})
 		w.mu.Unlock()

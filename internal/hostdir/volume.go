@@ -24,10 +24,11 @@ const maxNameLength = 200
 
 // VolumeID returns the ID of a stack's host directory: /srv/db of shop is shop/@srv@db.
 func VolumeID(stack swarm.StackName, dir string) swarm.VolumeID {
-	return swarm.NewVolumeID(stack, volumeName(dir))
+	return swarm.NewVolumeID(stack, VolumeName(dir))
 }
 
-func volumeName(dir string) string {
+// VolumeName returns the name within its stack of the volume for a host directory.
+func VolumeName(dir string) string {
 	return strings.ReplaceAll(strings.ReplaceAll(url.PathEscape(path.Clean(dir)), separator, "%40"), "%2F", separator)
 }
 
@@ -38,7 +39,7 @@ func PathOf(id swarm.VolumeID) (string, bool) {
 		return "", false
 	}
 	dir, err := url.PathUnescape(strings.ReplaceAll(name, separator, "/"))
-	return dir, err == nil && volumeName(dir) == name
+	return dir, err == nil && VolumeName(dir) == name
 }
 
 // IsVolume reports whether an ID is that of a host directory.
@@ -59,7 +60,7 @@ func Roots(services []swarm.Service) (roots []string) {
 		}
 		server, _ := dbserver.Of(&services[i])
 		for _, m := range data {
-			if !Templated(m.Source) && len(volumeName(m.Source)) <= maxNameLength {
+			if !Templated(m.Source) && len(VolumeName(m.Source)) <= maxNameLength {
 				roots = append(roots, Path(m))
 			}
 			if slices.ContainsFunc(server.Data, func(d swarm.Mount) bool { return d.Target == m.Target }) {
@@ -85,6 +86,11 @@ func RootOf(roots []string, dir string) string {
 	return ""
 }
 
+// MountsPartOf reports whether a spec mounts a host directory, or anything in it.
+func MountsPartOf(spec *swarm.TaskSpec, root string) bool {
+	return slices.ContainsFunc(spec.Mounts, func(m swarm.Mount) bool { return isBind(m) && RootOf([]string{root}, Path(m)) != "" })
+}
+
 func isBelow(name, dir string) bool { return strings.HasPrefix(name, dir+"/") }
 
 // AsVolumes returns a stack in which the bind mounts of its Roots are mounts of volumes, so that the code for backups
@@ -100,13 +106,13 @@ func AsVolumes(stack *swarm.Stack) *swarm.Stack {
 	view := *stack
 	view.Services, view.Volumes = slices.Clone(stack.Services), slices.Clone(stack.Volumes)
 	for _, root := range roots {
-		view.Volumes = append(view.Volumes, swarm.Volume{Name: volumeName(root)})
+		view.Volumes = append(view.Volumes, swarm.Volume{Name: VolumeName(root)})
 	}
 	for i := range view.Services {
 		mounts := slices.Clone(view.Services[i].Task.Mounts)
 		for j, m := range mounts {
 			if root := RootOf(roots, Path(m)); isBind(m) && !m.WorkTree && root != "" {
-				mounts[j].Kind, mounts[j].Source = swarm.MountVolume, volumeName(root)
+				mounts[j].Kind, mounts[j].Source = swarm.MountVolume, VolumeName(root)
 				mounts[j].Subpath = strings.TrimPrefix(path.Join(strings.TrimPrefix(Path(m), root), m.Subpath), "/")
 				mounts[j].MakeSubpath = m.CreateHost && mounts[j].Subpath != ""
 			}
@@ -141,7 +147,7 @@ func (l Claims) Volumes(backups []swarm.Backup, restores []swarm.Restore) (recor
 			at, records = len(records), append(records, swarm.KeptVolume{ID: c.VolumeID(), Node: c.Node, Created: c.Since, StampState: swarm.StampWritten})
 		}
 		v := &records[at]
-		if c.Role.Separate {
+		if c.Slot > 0 {
 			v.Slots = v.Slots.With(c.Slot)
 		}
 		if c.Since.Before(v.Created) {
@@ -156,6 +162,7 @@ func (l Claims) Volumes(backups []swarm.Backup, restores []swarm.Restore) (recor
 			sum := sha256.Sum256(fmt.Append(nil, v.ID, v.Node, v.Created.UnixNano()))
 			records[i].Stamp = swarm.VolumeStamp{UID: fmt.Sprintf("%x", sum[:8]), Generation: 1, Created: v.Created, Since: v.Created}
 		}
+		records[i].Created = records[i].Stamp.Created
 	}
 	records = withHolds(records, backups, restores)
 	slices.SortFunc(records, func(a, b swarm.KeptVolume) int { return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Node, b.Node)) })
@@ -165,7 +172,7 @@ func (l Claims) Volumes(backups []swarm.Backup, restores []swarm.Restore) (recor
 func withHolds(records []swarm.KeptVolume, backups []swarm.Backup, restores []swarm.Restore) []swarm.KeptVolume {
 	for i, v := range records {
 		records[i].Held = slices.ContainsFunc(backups, func(b swarm.Backup) bool {
-			return b.Volume == v.ID && b.From == v.Node && b.Ended.IsZero() && b.Files && !b.Temporary
+			return b.Volume == v.ID && b.From == v.Node && b.Ended.IsZero() && b.StopsServices()
 		})
 	}
 	for _, r := range restores {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/copies"
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/internal/site/recovery"
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/placement"
@@ -137,11 +138,25 @@ func (t *term) importBackups(ctx context.Context, record swarm.StateBackup, targ
 	})
 }
 
+// lostDirectories returns the host directories that a recovery restores. A rehearsal restores none, because its host
+// may have its own files at those paths.
+func lostDirectories(view *store.View, rehearsal bool) (ids []swarm.VolumeID) {
+	for _, v := range view.HostVolumes() {
+		if !rehearsal {
+			ids = append(ids, v.ID)
+		}
+	}
+	return ids
+}
+
 // recordVolume records a volume that was created after the state was backed up, on the node where
 // it was lost. That keeps its service from starting empty when the stack arrives from git. It
 // reports whether the volume is lost, which it is not if a surviving node has it.
 func (t *term) recordVolume(ctx context.Context, b swarm.Backup) (lost bool, err error) {
 	view := t.Store.View()
+	if cluster, _ := view.Cluster(); cluster.Rehearsal && hostdir.IsVolume(b.Volume) { // see lostDirectories
+		return false, nil
+	}
 	kept, dropped := placement.VolumesNamed(view, b.Volume)
 	if len(kept) > 0 { // recorded by an import that was interrupted, or in use
 		node, _ := view.Node(b.From)
@@ -253,11 +268,15 @@ func waitingRevision(stack swarm.StackRecord) swarm.Rendered {
 func (t *term) eachService(ctx context.Context, view *store.View, revision func(swarm.StackRecord) swarm.Rendered,
 	visit func(swarm.StackName, *swarm.Stack, swarm.Service),
 ) error {
+	cluster, _ := view.Cluster()
 	for stack := range view.EachStack() {
 		if stack.Preview != nil || stack.Removing {
 			continue
 		}
 		if content, _ := t.Content(ctx, revision(*stack).Content); content != nil {
+			if !cluster.Rehearsal { // see lostDirectories
+				content = hostdir.AsVolumes(content)
+			}
 			for _, service := range content.Services {
 				visit(stack.Name, content, service)
 			}

@@ -13,8 +13,20 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// abandonDirectory is releaseVolume for the path of a host directory.
+// directoryNamed returns the host directory that a request names by its path or its volume ID, or "". Only the ID names a stack.
+func directoryNamed(name string) (dir string, stack swarm.StackName) {
+	if path.IsAbs(name) {
+		return path.Clean(name), ""
+	}
+	if dir, is := hostdir.PathOf(swarm.VolumeID(name)); is {
+		return dir, swarm.ServiceID(name).Stack()
+	}
+	return "", ""
+}
+
+// abandonDirectory is releaseVolume for a host directory.
 func (s *Server) abandonDirectory(ctx context.Context, request volumeBody) (*body[Done], error) {
+	dir, stack := directoryNamed(request.Volume)
 	node := swarm.Node{ID: swarm.NodeID(request.Node)}
 	isClaimed := func(c hostdir.Claim) bool { return c.Node == node.ID } // the node may have been removed
 	if request.Node != "" && !slices.ContainsFunc(records(s.View()).HostDirectories(), isClaimed) {
@@ -23,15 +35,23 @@ func (s *Server) abandonDirectory(ctx context.Context, request volumeBody) (*bod
 			return nil, err
 		}
 	}
-	id, err := extend[backend.HostDirectories](s.Volumes, backend.Unsupported{}).AbandonDirectory(ctx, request.Volume, node.ID, access.By(ctx))
+	directories := extend[backend.HostDirectories](s.Volumes, backend.Unsupported{})
+	id, err := directories.AbandonDirectory(ctx, dir, node.ID, access.By(ctx))
 	if err != nil {
 		return nil, err
 	}
+	for _, c := range records(s.View()).HostDirectories() { // the ID also stands for the directories in it
+		if isPart := c.VolumeID() == hostdir.VolumeID(stack, dir) && c.Path != dir; isPart && c.Node == id && !c.Released {
+			if _, err := directories.AbandonDirectory(ctx, c.Path, id, access.By(ctx)); err != nil {
+				return nil, err
+			}
+		}
+	}
 	text := fmt.Sprintf("abandoned host directory %s on %s: its services may start with an EMPTY directory; no file was deleted",
-		request.Volume, s.hostname(id))
+		dir, s.hostname(id))
 	for _, c := range records(s.View()).HostDirectories().Outdated(id) {
 		line := "\n" + s.hostname(c.Node) + " may have older files in that directory; a service starts on them if no other node can run it"
-		if _, removed := s.node(string(c.Node)); removed == nil && c.Path == path.Clean(request.Volume) && !c.Empty && !c.Superseded && !strings.Contains(text, line) {
+		if _, removed := s.node(string(c.Node)); removed == nil && c.Path == dir && !c.Empty && !c.Superseded && !strings.Contains(text, line) {
 			text += line
 		}
 	}

@@ -67,6 +67,10 @@ type moveBody struct {
 }
 
 func (s *Server) moveVolume(ctx context.Context, in *struct{ Body moveBody }) (*body[Done], error) {
+	if dir, _ := directoryNamed(in.Body.Volume); dir != "" {
+		return nil, Conflict("host directory "+dir+" cannot be moved",
+			fmt.Sprintf("stop its stack, run `gitswarm volume backup %[1]s`, then `gitswarm volume restore %[1]s --node %[2]s`", in.Body.Volume, in.Body.To))
+	}
 	to, err := s.node(in.Body.To)
 	if err != nil {
 		return nil, err
@@ -140,8 +144,8 @@ func (s *Server) adoptVolume(ctx context.Context, in *struct{ Body adoptBody }) 
 	if err != nil {
 		return nil, err
 	}
-	if in.Body.Volume[0] == '/' {
-		return s.adoptDirectory(ctx, hostdir.Directory{Node: node.ID, Path: in.Body.Volume}, swarm.StackName(in.Body.Stack))
+	if dir, stack := directoryNamed(in.Body.Volume); dir != "" {
+		return s.adoptDirectory(ctx, hostdir.Directory{Node: node.ID, Path: dir}, cmp.Or(swarm.StackName(in.Body.Stack), stack))
 	}
 	previous, err := s.volumes().AdoptVolume(ctx, s.volumeID(in.Body.Volume), node.ID, access.By(ctx))
 	if err != nil {
@@ -155,7 +159,7 @@ func (s *Server) adoptVolume(ctx context.Context, in *struct{ Body adoptBody }) 
 }
 
 func (s *Server) releaseVolume(ctx context.Context, in *struct{ Body volumeBody }) (*body[Done], error) {
-	if in.Body.Volume[0] == '/' {
+	if dir, _ := directoryNamed(in.Body.Volume); dir != "" {
 		return s.abandonDirectory(ctx, in.Body)
 	}
 	if text, err := s.confirmEmpty(ctx, in.Body); err != nil {
@@ -211,6 +215,10 @@ func (s *Server) removeVolume(ctx context.Context, in *struct{ Body removeVolume
 
 // removeData deletes a volume, or a copy without a record. It also returns how to undo that.
 func (s *Server) removeData(ctx context.Context, request volumeBody, purge bool) (text, hint string, err error) {
+	if dir, _ := directoryNamed(request.Volume); dir != "" && !purge {
+		return "", "", Conflict("gitswarm never deletes the files of host directory "+dir,
+			"to forget it, run `gitswarm volume abandon "+request.Volume+"`, then delete the files on its node")
+	}
 	volume, err := s.volume(request, nil)
 	if err != nil {
 		text, copyErr := s.removeCopy(ctx, request)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/gitswarm/gitswarm/internal/hostdir"
@@ -22,6 +23,7 @@ func preferBindMountNode(w *scheduler.Wanted, view *store.View, stackView reconc
 		return
 	}
 	stored := storedDirectories(view, stackView, service)
+	defer stored.awaitHolds(w, view, &service)
 	if !service.WritesFolders() && len(stored.needed(&service)) == 0 && len(service.DataDirectories()) == 0 {
 		return
 	}
@@ -55,6 +57,22 @@ func (d directories) pinToHome(w *scheduler.Wanted, service *swarm.Service) {
 		w.Constraints = append(slices.Clone(w.Constraints), "node.id=="+string(node.ID))
 	case node.Availability == swarm.NodeDrained && node.KeepsVolumes:
 		w.Blocked = cmp.Or(w.Blocked, fmt.Sprintf("its data is in %s on %s, which is drained", paths[0], hostnameIn(d.nodes(), node.ID)))
+	}
+}
+
+// awaitHolds blocks a task while a backup or restore needs one of its directories to itself. Home must be set.
+func (d directories) awaitHolds(w *scheduler.Wanted, view *store.View, service *swarm.Service) {
+	revision := revisionOf(d.stack, service)
+	if revision == nil {
+		return
+	}
+	for _, root := range hostdir.Roots(revision.Services) {
+		held := func(v swarm.KeptVolume) bool {
+			return view.HoldOn(v).Exclusive && (v.Slots == "" || v.Slots.Has(w.Slot) || v.Node == w.Home)
+		}
+		if hostdir.MountsPartOf(&service.Task, root) && slices.ContainsFunc(view.CopiesOf(hostdir.VolumeID(d.stack.Record.Name, root)), held) {
+			w.Blocked = "host directory " + root + " is being backed up or restored"
+		}
 	}
 }
 
@@ -168,6 +186,7 @@ func (p *Placer) setDataNodes(view *store.View, stackView reconciler.View, creat
 // withRunDirectories sends a cron job or one-off command to its service's bind mounts, and returns its Task.DataNode.
 func withRunDirectories(w *scheduler.Wanted, view *store.View, stackView reconciler.View, service swarm.Service) swarm.NodeID {
 	d := storedDirectories(view, stackView, service)
+	defer d.awaitHolds(w, view, &service)
 	if service.WritesFolders() || len(d.needed(&service)) > 0 {
 		w.Home = runNode(d.claims, view.Tasks(w.Service.Stack()), w.Service, service)
 	}
@@ -213,4 +232,24 @@ func lastRunNode(tasks []swarm.Task, match func(*swarm.Task) bool) swarm.NodeID 
 		}
 	}
 	return cmp.Or(healthy.Node, started.Node)
+}
+
+// LeftBehind returns the replicas that do not run, and have data in a host directory of a node. They will wait for
+// it when they start again. The stops argument is the result of MustStop, which lists those that run.
+func LeftBehind(view *store.View, node swarm.NodeID, stops []string, read func(swarm.StackName) (reconciler.View, error)) (replicas []string) {
+	for _, c := range view.HostDirectories().Where(func(c hostdir.Claim) bool { return c.Node == node }) {
+		replica := swarm.Task{Service: c.Service, Slot: c.Slot}
+		stackView, err := read(c.Service.Stack())
+		if err != nil || slices.ContainsFunc(stops, isStopOf(replica)) {
+			continue
+		}
+		service, _ := stackView.Accepted.Service(c.Service.Name())
+		d := storedDirectories(view, stackView, service)
+		wanted := c.Slot <= max(service.Replicas, stackView.Record.Scale[service.Name], 1)
+		if home, _ := d.home(service, c.Slot); wanted && home == node && d.holds(&service, node) {
+			replicas = append(replicas, stopPrefix(replica)+strings.Join(d.heldOn(&service, node), ", "))
+		}
+	}
+	slices.Sort(replicas)
+	return slices.Compact(replicas)
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/gitswarm/gitswarm/internal/copies"
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/manager/scheduler"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/reconciler"
@@ -22,6 +23,7 @@ func (p *Placer) PlaceRestore(view *store.View, stackView reconciler.View, servi
 			wanted.Constraints = append(wanted.Constraints, "node.id!="+string(node.ID))
 		}
 	}
+	stackView.Accepted, stackView.Healthy = hostdir.AsVolumes(stackView.Accepted), hostdir.AsVolumes(stackView.Healthy)
 	if r.Staging.Drill {
 		wanted.Home = r.Node
 	} else {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -48,6 +49,8 @@ func RestoreSpec(id swarm.TaskID, service swarm.Service, r swarm.Restore, idle b
 		case mount.Kind != swarm.MountVolume || mount.Source == "":
 		case id == r.Volume && !readsVolume:
 			spec.Mounts[i].Source = string(r.StagedVolume())
+		case hostdir.IsVolume(id):
+			spec.Mounts[i] = hostdir.AsBind(mount)
 		default:
 			spec.Mounts[i].Source, task.Shadowed[mount.Target] = "", id
 		}

@@ -27,6 +27,7 @@ func (s Snapshot) missingDirectoryProblems(r swarm.StackRecord) (found []Problem
 		options := []Option{{Kind: "wait", Text: "Mount its disk on " + node + ", or copy the files there" + thenRename}}
 		if dir := s.missingDirectory(r, task); dir != "" {
 			problem.Text = fmt.Sprintf("%s cannot start: host directory %s on %s had files, and is now missing or empty", s.nameOf(task), dir, node)
+			options = append(options, s.directoryRestores(r.Name, task.Node, dir)...)
 			command := fmt.Sprintf("gitswarm volume abandon %s --node %s", shellwords.Quote(dir), s.nodeArgument(task.Node))
 			options = append(options, newOption("release", "If the data is gone for good, start with an EMPTY directory", commandOnly(command)))
 		}
@@ -53,4 +54,9 @@ func (s Snapshot) missingDirectory(r swarm.StackRecord, task swarm.Task) (dir st
 		}
 	}
 	return dir
+}
+
+// sharesHostDirectory reports whether a replica is kept on one node with the others, because they write the same directory.
+func sharesHostDirectory(service *swarm.Service, slot int) bool {
+	return !hostdir.Separate(service, slot) && slices.ContainsFunc(hostdir.Data(service), func(m swarm.Mount) bool { return !hostdir.Templated(m.Source) })
 }

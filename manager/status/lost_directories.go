@@ -179,6 +179,7 @@ func (s Snapshot) lostDirectoryProblem(content *swarm.Stack, service swarm.Servi
 		Since: s.node(task.DataNode).Since, Cause: s.lostNodeCause(task.DataNode),
 		Advice: &Advice{slices.Concat(
 			remedies,
+			s.directoryRestores(task.Service.Stack(), task.DataNode, paths...),
 			[]Option{{Kind: "restore", Text: "Copy your own backup of the files to another node" + thenRename}},
 			s.adoptOptions(service, task),
 			[]Option{newOption("release", "As a last resort, start with an EMPTY directory", commandOnly(strings.Join(commands, " && ")))},

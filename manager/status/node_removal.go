@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/gitswarm/gitswarm/internal/copies"
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -39,6 +40,7 @@ func (s Snapshot) removalWarning(list copies.List, c copies.Copy, references *ow
 	name, node := s.shown(c.Volume), s.Hostname(c.Node)
 	live := list.OfKind(copies.Live).OfSlots(c.Slots).Usable().Where(func(other copies.Copy) bool { return other.Node != c.Node })
 	switch {
+	case c.Kind == copies.Live && hostdir.IsVolume(c.Volume): // see HostDirectoryWarnings
 	case c.Kind == copies.Live && (c.Record.Orphan.IsZero() || len(references.To(c.Volume)) > 0):
 		return fmt.Sprintf("volume %s was on %s; run `gitswarm status` for the ways to recover it", name, node)
 	case c.Kind == copies.Live:

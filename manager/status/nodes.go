@@ -34,7 +34,7 @@ type Node struct {
 	Tasks        int               `json:"tasks" doc:"number of tasks running on the node"`
 	MustStop     []string          `json:"mustStop,omitempty" doc:"replicas that no other node can run, which a drain would stop unless they are in keepRunning; only when a single node is requested"`
 	KeepRunning  []string          `json:"keepRunning,omitempty" doc:"entries of mustStop whose replicas keep running on the drained node until another one can take them"`
-	LeftBehind   []string          `json:"leftBehind,omitempty" doc:"replicas that would leave bind-mounted data behind if the node were drained, with the host directories; only when a single node is requested"`
+	LeftBehind   []string          `json:"leftBehind,omitempty" doc:"replicas that do not run and would wait for their data on the node, with the host directories; only when a single node is requested"`
 	Waits        []string          `json:"waits,omitempty" doc:"tasks that a drain stops only once a job has finished or another member of their quorum group serves, and replicas whose anonymous volumes are being copied; only when a single node is requested"`
 	Moves        []string          `json:"moves,omitempty" doc:"volumes that a drain would move, with their destinations; only when a single node is requested"`
 

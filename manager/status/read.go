@@ -44,6 +44,7 @@ func Read(state State, now time.Time, load func(swarm.Digest) (*swarm.Stack, err
 		},
 	}
 	s.abandoned, s.HostDirectories, s.Windows = abandonmentsIn(state), claimsIn(state), windowsIn(state)
+	s.Volumes = s.withHostVolumes()
 	if len(stacks) == 0 {
 		for _, record := range s.Stacks {
 			stacks = append(stacks, record.Name)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/copies"
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -34,7 +35,7 @@ func (s Snapshot) lostVolumeProblems() []Problem {
 	var found []Problem
 	var references *ownership.References // usually not needed
 	for _, v := range s.Volumes {
-		if !v.Current() || v.Node == "" || s.there(v.Node) || !s.isMissed(v) {
+		if !v.Current() || v.Node == "" || s.there(v.Node) || !s.isMissed(v) || hostdir.IsVolume(v.ID) { // see lostDirectoryProblems
 			continue
 		}
 		if references == nil {

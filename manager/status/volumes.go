@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -30,6 +31,8 @@ type Volume struct {
 	StoredAs string `json:"storedAs,omitempty" doc:"its first name, under which its files and backups are stored; present after a rename"`
 
 	Mounts string `json:"mounts,omitempty" doc:"backing network share or host directory; such a volume is not tied to a node"`
+
+	HostPath string `json:"hostPath,omitempty" doc:"present for a host directory, which is never moved or deleted"`
 
 	Move *VolumeMove `json:"move,omitempty" doc:"current or most recent move to another node"`
 
@@ -114,6 +117,7 @@ func (s Snapshot) VolumesOf() []Volume {
 			views = append(views, s.volumeOf(volume, references))
 		}
 	}
+	views = append(views, s.unprotectedDirectories()...)
 	slices.SortStableFunc(views, func(a, b Volume) int {
 		return cmp.Compare(swarm.NewExternalVolumeID(a.ID), swarm.NewExternalVolumeID(b.ID))
 	})
@@ -128,6 +132,7 @@ func (s Snapshot) volumeOf(volume swarm.KeptVolume, references *ownership.Refere
 		Unused: !volume.Asked && len(references.ToCopy(volume)) == 0,
 	}
 	view.Size = s.sizeOf(volume.ID, volume.Node)
+	view.HostPath, _ = hostdir.PathOf(volume.ID)
 	if view.ID != volume.ID.Shown() {
 		view.StoredAs = volume.ID.Shown()
 	}
@@ -223,7 +228,8 @@ func (s Snapshot) references() *ownership.References {
 	cluster := ownership.Cluster{
 		Stacks: s.Stacks, Names: s.VolumeNames,
 		Content: func(digest swarm.Digest) (*swarm.Stack, bool) {
-			return s.contentWithSteps(swarm.Rendered{Content: digest})
+			content, found := s.contentWithSteps(swarm.Rendered{Content: digest})
+			return hostdir.AsVolumes(content), found
 		},
 	}
 	records := make(map[swarm.StackName]*swarm.StackRecord, len(s.Stacks))
@@ -291,7 +297,7 @@ func (s Snapshot) pins(volume swarm.KeptVolume) []string {
 	if !ok {
 		return nil
 	}
-	content, _ := s.ContentOf(Target(record))
+	content, _ := s.volumeContent(Target(record))
 	if content == nil {
 		return nil
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -40,6 +41,9 @@ func (v *View) VolumesOwnedBy(stack swarm.StackName) []swarm.KeptVolume {
 
 // CopiesOf returns the records of a volume on all nodes.
 func (v *View) CopiesOf(id swarm.VolumeID) []swarm.KeptVolume {
+	if hostdir.IsVolume(id) {
+		return v.hostCopiesOf(id)
+	}
 	return list[swarm.KeptVolume](v.txn, tableVolumes, byIDPrefix, volumeKey(id, ""))
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -31,7 +32,9 @@ func (ch *change) reportOf(id swarm.NodeID) *swarm.VolumeReport {
 
 // writeVolume writes a volume record and notifies the watchers of its stack and node.
 func (ch *change) writeVolume(v swarm.KeptVolume) {
-	put(ch.txn, tableVolumes, v)
+	if !hostdir.IsVolume(v.ID) { // see hostCopiesOf
+		put(ch.txn, tableVolumes, v)
+	}
 	ch.markOwner(v.ID)
 	ch.marks.node(v.Node)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -21,6 +22,10 @@ type MoveVolumes struct {
 func (ch *change) putVolume(volume swarm.KeptVolume) error {
 	if volume.ID == "" {
 		return errors.New("put volume: id is required")
+	}
+	if hostdir.IsVolume(volume.ID) {
+		ch.putHostVolume(volume)
+		return nil
 	}
 	for _, v := range list[swarm.KeptVolume](ch.txn, tableVolumes, byIDPrefix, string(swarm.ServiceID(volume.ID).Stack())+"/") {
 		if v.ID == volume.ID && (volume.Slots == "" || v.Slots.Without(volume.Slots) != v.Slots) {

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -71,10 +72,9 @@ func (ch *change) adoptDirectory(adoption hostdir.Adoption) error {
 		_ = ch.abandonDirectory(hostdir.Directory{Node: node, Path: dir.Path}) // a removed node may have no claims
 	}
 	adopted := hostdir.Claim{Node: dir.Node, Path: dir.Path, Slot: 1, Since: ch.now, Served: true}
+	adopted.Abandoned = ch.lastAbandoned(dir)
 	for _, claim := range claims {
-		if claim.Abandoned.After(adopted.Abandoned) {
-			adopted.Abandoned = claim.Abandoned
-		}
+		adopted.Role = cmp.Or(claim.Role, adopted.Role)
 		claim.Superseded = false
 		put(ch.txn, tableHostDirectories, claim)
 	}

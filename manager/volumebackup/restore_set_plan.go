@@ -193,6 +193,7 @@ func (p *setPlan) choose(view *store.View, l layout, source swarm.VolumeID, list
 		c, err := chooser{view, control.RestoreRequest{Volume: l.id, From: source, AnyCopy: anyCopy}, list}.copyFor(slot)
 		switch {
 		case err != nil && len(list.OfSlots(slot)) == 0 && slot != "": // that replica has never had data
+		case isNone(err) && l.sharesFilesWith(slot, chosen): // it was added after the backup
 		case isNone(err):
 			return nil, fmt.Errorf("%w\nto restore only the volumes that have one, name each: gitswarm volume restore %s/VOLUME", err, p.request.Stack)
 		case err != nil:
@@ -202,6 +203,12 @@ func (p *setPlan) choose(view *store.View, l layout, source swarm.VolumeID, list
 		}
 	}
 	return chosen, nil
+}
+
+// sharesFilesWith reports whether a replica uses the same files as those whose data one of the copies has.
+func (l layout) sharesFilesWith(slot swarm.SlotSet, list copies.List) bool {
+	sharers := l.copyOf(slot.First()).Slots
+	return slot != "" && l.directories(slot) == nil && slices.ContainsFunc(list, func(c copies.Copy) bool { return c.Slots.Overlaps(sharers) })
 }
 
 // eachSlot returns each wanted slot by itself, or only the empty set unless there are several.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/internal/revive"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -59,6 +60,8 @@ func nodeRequest(r swarm.Restore, task swarm.BackupTask) swarm.BackupRequest {
 	request := swarm.BackupRequest{Volume: r.Volume, ID: r.ID, Task: task, Undo: r.Staging.Undo}
 	if inVolumePath(r) { // without a staged copy and a stamp, the node only checks that the files exist and are unused
 		request.Undo = ""
+	} else if r.To == r.Node && hostdir.IsVolume(r.Volume) { // it has no stamp on disk, so the files that are set aside get theirs
+		request.Stamp = r.Before
 	} else if r.To == r.Node {
 		request.Stamp = r.After
 	}

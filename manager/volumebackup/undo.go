@@ -29,6 +29,11 @@ func (m *Controller) BeginUndo(ctx context.Context, request control.AsideRequest
 	list := m.listCopies(ctx, request.Volume)
 	r, err := m.beginPlanned(ctx, by, func(ctx context.Context, t *term) (restoreJob, error) {
 		from, found := selectAside(list, request).ForUndo()
+		if left, has := leftInPlace(t.Store.View(), request); has && (!found || isLater(t.Store.View(), left, from)) {
+			job, err := t.planUndo(ctx, t.Store.View(), left)
+			job.Staging.SkipPreStart = request.SkipPreStart
+			return job, err
+		}
 		if !found {
 			return restoreJob{}, errors.New("no such data is set aside: it has expired or was purged, or its node runs an older build; " +
 				"see `gitswarm volume ls` and `gitswarm backup ls`")

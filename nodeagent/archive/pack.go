@@ -2,6 +2,7 @@ package archive
 
 import (
 	"archive/tar"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,11 +23,16 @@ import (
 // The optional callback reports progress. Each call passes the number of on-disk bytes processed
 // since the previous call, and the numbers add up to the result of Size.
 func Pack(ctx context.Context, dir string, to io.Writer, read func(bytes int64)) (Sum, error) {
+	return PackAs(ctx, dir, ".", to, read)
+}
+
+// PackAs is like Pack for a parent directory whose only entry is dir, under the given name.
+func PackAs(ctx context.Context, dir, name string, to io.Writer, read func(bytes int64)) (Sum, error) {
 	compressed, err := zstd.NewWriter(to, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1))
 	if err != nil {
 		return Sum{}, err
 	}
-	p := packer{out: compressed, to: tar.NewWriter(compressed), sum: newHasher(), read: read}
+	p := packer{out: compressed, to: tar.NewWriter(compressed), sum: newHasher(), read: read, root: name}
 	sum, err := p.pack(ctx, dir)
 	if err == nil {
 		err = p.to.Close()
@@ -59,6 +65,7 @@ const recordLabel = recordXattrPrefix + "security.selinux"
 
 type packer struct {
 	ctx       context.Context
+	root      string      // the name of the directory in the archive; empty means "."
 	out       io.Writer   // the stream below to
 	to        *tar.Writer // nil if only the sum is needed
 	sum       *hasher
@@ -77,7 +84,7 @@ func (p *packer) pack(ctx context.Context, dir string) (Sum, error) {
 	if p.read == nil {
 		p.read = func(int64) {}
 	}
-	if err := walk(ctx, dir, p.add); err != nil {
+	if err := walkAs(ctx, dir, cmp.Or(p.root, "."), p.add); err != nil {
 		return Sum{}, fmt.Errorf("pack %s: %w", dir, err)
 	}
 	return p.sum.result(), nil

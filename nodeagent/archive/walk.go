@@ -25,19 +25,31 @@ func (e entry) kind() uint32 { return e.stat.Mode & unix.S_IFMT }
 
 // walk visits dir and everything in it except sockets, in lexical order with parents first.
 func walk(ctx context.Context, dir string, visit func(entry) error) error {
+	return walkAs(ctx, dir, ".", visit)
+}
+
+// walkAs is walk with a name for dir. Unless that is ".", a parent that only has dir is visited first.
+func walkAs(ctx context.Context, dir, name string, visit func(entry) error) error {
 	root, err := os.Open(dir)
 	if err != nil {
 		return err
 	}
 	defer root.Close()
-	self := entry{name: ".", path: handle(root) + "/."}
+	self := entry{name: name, path: handle(root) + "/."}
 	if err := unix.Stat(self.path, &self.stat); err != nil {
 		return &os.PathError{Op: "stat", Path: dir, Err: err}
+	}
+	if name != "." {
+		parent := entry{name: ".", path: self.path, stat: self.stat}
+		parent.stat.Mode, parent.stat.Uid, parent.stat.Gid = unix.S_IFDIR|0o711, uint32(os.Geteuid()), uint32(os.Getegid())
+		if err := visit(parent); err != nil {
+			return err
+		}
 	}
 	if err := visit(self); err != nil {
 		return err
 	}
-	return walkDir(ctx, root, ".", visit)
+	return walkDir(ctx, root, name, visit)
 }
 
 func walkDir(ctx context.Context, dir *os.File, name string, visit func(entry) error) error {

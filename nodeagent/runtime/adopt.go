@@ -107,6 +107,9 @@ func (r *Runtime) adoptOne(ctx context.Context, container client.Container) erro
 	if id == "" || containerID(id) != container.ID() {
 		return nil // not managed by gitswarm
 	}
+	if err := r.recordHostVolumes(ctx, swarm.ServiceID(info.Labels[serviceLabel]).Stack(), container); err != nil {
+		r.log.Warn("failed to record a container's host directories; it will not be paused for their backups", "task", id, "err", err)
+	}
 	t, unlock := r.lock(id)
 	defer unlock()
 	r.logs.Track(logOriginOf(info), r.logDir(t.cid))

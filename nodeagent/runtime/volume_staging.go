@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/internal/util/fsutil/atomicfile"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime/copytree"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -51,6 +52,9 @@ func (v *volumeStore) switchTo(ctx context.Context, id swarm.VolumeID, restore, 
 	return v.modifyStaged(ctx, id, restore, staged, func(p switchPaths) error {
 		if err := v.checkUnused(ctx, id); err != nil {
 			return err
+		}
+		if hostdir.IsVolume(id) {
+			return v.switchHostDirectory(ctx, id, p, stamp)
 		}
 		if v.hasStamp(id, stamp) {
 			return renameIfExists(p.staged, p.aside)
@@ -129,6 +133,9 @@ func (v *volumeStore) CompleteStaged(ctx context.Context, id swarm.VolumeID, res
 // a switch was interrupted, DiscardStaged keeps the volume's previous contents.
 func (v *volumeStore) DiscardStaged(ctx context.Context, id swarm.VolumeID, restore string, stamp swarm.VolumeStamp) error {
 	return v.modifyStaged(ctx, id, restore, string(swarm.Restore{Volume: id, ID: restore}.StagedVolume()), func(p switchPaths) error {
+		if hostdir.IsVolume(id) {
+			return v.discardForHostDirectory(id, p)
+		}
 		if v.hasStamp(id, stamp) {
 			return renameIfExists(p.staged, p.aside)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -15,8 +16,12 @@ import (
 // system as the volumes, and its name cannot collide with a stack name.
 func (v *volumeStore) StandbyDir() string { return filepath.Join(v.config.Dir, "volumes", ".standby") }
 
-// VolumePath returns the directory that holds a volume's data and stamp. It may not exist.
+// VolumePath returns the directory that holds a volume's data and stamp. It may not exist. A host
+// directory has only the data.
 func (v *volumeStore) VolumePath(id swarm.VolumeID) (string, error) {
+	if hostdir.IsVolume(id) {
+		return v.hostPath(id)
+	}
 	name, err := volumeDir(id)
 	return filepath.Join(v.config.Dir, "volumes", name), err
 }

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -37,7 +38,7 @@ func (v standaloneVolumes) Mount(c Container, root string) (dirs map[string]stri
 		}
 	}
 	dirs = make(map[string]string)
-	var record []byte
+	record := []byte(strings.Join(hostVolumesOf(c), "\n") + "\n")
 	for _, mount := range c.Spec.Mounts {
 		switch id := swarm.NewVolumeID(c.ID.VolumeStack(c.Service), mount.Source); {
 		case mount.Kind == swarm.MountBind:

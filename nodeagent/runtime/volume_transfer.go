@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/nodeagent/archive"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -32,7 +33,13 @@ func (v *volumeStore) MeasureVolume(ctx context.Context, id swarm.VolumeID) (siz
 	if err := unix.Statfs(root, &stat); err != nil {
 		return 0, 0, fmt.Errorf("check free space: %w", err)
 	}
-	size, err = archive.Size(ctx, filepath.Join(root, name))
+	dir := filepath.Join(root, name)
+	if hostdir.IsVolume(id) {
+		if dir, err = v.hostPath(id); err != nil {
+			return 0, 0, err
+		}
+	}
+	size, err = archive.Size(ctx, dir)
 	if errors.Is(err, os.ErrNotExist) {
 		err = nil
 	}
@@ -51,6 +58,9 @@ func (v *volumeStore) PackVolume(ctx context.Context, id swarm.VolumeID, to io.W
 
 // PackVolumeInUse is PackVolume without regard to containers. It fails if a file is modified while it is read.
 func (v *volumeStore) PackVolumeInUse(ctx context.Context, id swarm.VolumeID, to io.Writer, progress func(int64)) (swarm.Digest, error) {
+	if hostdir.IsVolume(id) {
+		return v.packHostDirectory(ctx, id, to, progress)
+	}
 	name, err := volumeDir(id)
 	if err != nil {
 		return "", err
@@ -62,8 +72,8 @@ func (v *volumeStore) PackVolumeInUse(ctx context.Context, id swarm.VolumeID, to
 // checkUnused returns ErrVolumeUsed if a live container mounts the volume.
 func (v *volumeStore) checkUnused(ctx context.Context, id swarm.VolumeID) error {
 	users, err := v.volumeUsers(ctx, false)
-	if err == nil && len(users[id]) > 0 {
-		err = fmt.Errorf("%w by %s", ErrVolumeUsed, users[id][0])
+	if tasks := usersOf(users, id); err == nil && len(tasks) > 0 {
+		err = fmt.Errorf("%w by %s", ErrVolumeUsed, tasks[0])
 	}
 	return err
 }

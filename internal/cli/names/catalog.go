@@ -12,8 +12,10 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/cli/contexts"
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/internal/util/editdistance"
 	"github.com/gitswarm/gitswarm/manager/status"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // A kind is a type of named object.
@@ -107,6 +109,9 @@ func (c *catalog) fetch(ctx context.Context, k kind) error {
 			switch k {
 			case volume, network:
 				o.id, o.alias = item.StoredAs, dockerName(o.name)
+				if dir, isHost := hostdir.PathOf(swarm.VolumeID(o.name)); isHost {
+					o.alias = dir
+				}
 			case node:
 				o.name = cmp.Or(item.Hostname, item.ID)
 			case source:

@@ -88,6 +88,8 @@ func mayBeAlias(cmd *cobra.Command, ref reference) bool {
 	switch {
 	case cmd.Parent().Name() == "policy": // a grant for the future stack shop_web must not go to shop/web
 		return false
+	case ref.kinds[0] == volume && strings.HasPrefix(ref.name, "/"): // these two take the path for all stacks that use it
+		return cmd.Name() != "abandon" && cmd.Name() != "adopt"
 	case ref.kinds[0] == source:
 		return !strings.HasPrefix(ref.name, "src-")
 	case ref.kinds[0] == node:

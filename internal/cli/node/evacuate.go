@@ -102,7 +102,7 @@ func (m *maintenance) volumesOn(ctx context.Context, node status.Node) (volumes 
 			return other.UID == v.UID && other.Generation > v.Generation // the host was removed and added again
 		})
 		moved := v.Move != nil && v.Move.Ended != nil && v.Move.Problem == ""
-		return v.Node != node.ID || v.Dropped != nil || v.Mounts != "" || moved || outdated
+		return v.Node != node.ID || v.Dropped != nil || v.Mounts != "" || v.HostPath != "" || moved || outdated
 	}), err
 }
 

@@ -11,7 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/manager/status"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 func releaseCommand(a *cli.App) *cobra.Command {
@@ -41,7 +43,7 @@ func releaseCommand(a *cli.App) *cobra.Command {
 
 // confirmRelease says what a release gives up and which copies could be used instead, and prompts.
 func confirmRelease(ctx context.Context, a *cli.App, name, node string) error {
-	if strings.HasPrefix(name, "/") {
+	if strings.HasPrefix(name, "/") || hostdir.IsVolume(swarm.VolumeID(name)) {
 		if !a.Confirm("Let the services of host directory " + name + " start without its files?") {
 			return errors.New("nothing was abandoned")
 		}

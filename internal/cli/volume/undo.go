@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/status"
@@ -75,6 +76,9 @@ func undoAdvice(ctx context.Context, a *cli.App, restore status.Restore, node st
 	command := "gitswarm volume undo " + restore.Volume
 	if node == restore.Node {
 		return command + " " + restore.ID
+	}
+	if hostdir.IsVolume(swarm.VolumeID(restore.Volume)) { // the files stay where they are
+		return command + " --node " + node
 	}
 	replaced := func(c status.AsideCopy) bool {
 		return c.Volume == restore.Volume && c.Hostname == node && c.Reason == string(swarm.AsideDeleted) && restore.Began != nil && c.Since.After(*restore.Began)

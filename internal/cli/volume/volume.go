@@ -96,7 +96,7 @@ func listCommand(a *cli.App) *cobra.Command {
 				list := a.Table("VOLUME", "NODE", "CREATED", "REPLICAS", "IDENTITY", "SIZE", "NEWEST COPY", "NOTE")
 				for _, volume := range volumes {
 					list.Add(volume.ID, cli.OrDash(volume.Hostname), cli.Ago(now, volume.Created), cli.OrDash(replicasOf(volume)),
-						cli.OrDash(formatIdentity(volume.UID, volume.Generation)), formatSize(volume.Size), newestCopy(volume, now), cli.OrDash(statusNote(volume, now)))
+						cli.OrDash(formatIdentity(volume.UID, volume.Generation)), formatSize(volume.Size), newestCopy(volume, now), cli.OrDash(listNote(volume, now)))
 				}
 				list.Write(a.Stdout)
 				showAside(cmd.Context(), a, now)
@@ -145,6 +145,14 @@ func protectionNote(volume status.Volume, now time.Time) string {
 		notes = append(notes, fmt.Sprintf("%s keeps the data from before the failover for %s", f.Hostname, status.Ago(f.KeptUntil.Sub(now))))
 	}
 	return strings.Join(notes, "; ")
+}
+
+// listNote is statusNote with the path of a host directory.
+func listNote(volume status.Volume, now time.Time) string {
+	if volume.HostPath == "" {
+		return statusNote(volume, now)
+	}
+	return strings.TrimSuffix("host directory "+volume.HostPath+"; "+statusNote(volume, now), "; ")
 }
 
 // statusNote returns the NOTE column for volume, which describes a fault, restore, move or pending removal.

@@ -19,6 +19,6 @@ func Unrestored(stack swarm.StackName, service swarm.Service) string {
 	if len(places) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("service %s does not get back the data in its %s: only named volumes have backups",
+	return fmt.Sprintf("service %s does not get back the data in its %s: the recovery does not cover it",
 		swarm.NewServiceID(stack, service.Name), strings.Join(places, " and its "))
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -14,11 +15,32 @@ func (s *Cluster) MountedOn(view *store.View, node swarm.NodeID, ids []swarm.Vol
 	var users []swarm.Task
 	for _, task := range view.TasksOn(node) {
 		mounts := func(id swarm.VolumeID) bool { return slices.Contains(ids, id) }
-		if task.Status.State.Live() && !task.ForRestore() && slices.ContainsFunc(s.MountedBy(view, task), mounts) {
+		if task.Status.State.Live() && !task.ForRestore() && (slices.ContainsFunc(s.MountedBy(view, task), mounts) || s.binds(view, task, ids)) {
 			users = append(users, task)
 		}
 	}
 	return users
+}
+
+// binds reports whether a task mounts all or part of a host directory of its stack that has one of the IDs.
+func (s *Cluster) binds(view *store.View, task swarm.Task, ids []swarm.VolumeID) bool {
+	return slices.ContainsFunc(ids, func(id swarm.VolumeID) bool {
+		root, isHost := hostdir.PathOf(id)
+		if !isHost || swarm.ServiceID(id).Stack() != task.Service.Stack() {
+			return false
+		}
+		service, found := s.ServiceOfTask(view, task)
+		if !found {
+			service.Task, _ = s.SpecOf(context.Background(), task) // as in MountedBy
+		}
+		return hostdir.MountsPartOf(&service.Task, root)
+	})
+}
+
+// VolumeContent is Content for the code that backs up and restores, to which host directories are volumes.
+func (s *Cluster) VolumeContent(ctx context.Context, digest swarm.Digest) (*swarm.Stack, error) {
+	stack, err := s.Content(ctx, digest)
+	return hostdir.AsVolumes(stack), err
 }
 
 // MountedBy returns the volumes that a task mounts, even if the task no longer matches the current

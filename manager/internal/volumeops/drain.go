@@ -28,8 +28,7 @@ func (c *Controller) KeepRunning(ctx context.Context, node swarm.NodeID, stops [
 	return placement.KeepRunning(view, node, stops, c.state.Viewer(ctx, view))
 }
 
-// LeftBehind lists the replicas that would start without their folders if a node were drained.
-// Those in stops, from MustStop, start on none.
+// LeftBehind lists the replicas that do not run, and would wait for their host directories on a node.
 func (c *Controller) LeftBehind(ctx context.Context, node swarm.NodeID, stops []string) []string {
 	view := c.store.View()
 	return placement.LeftBehind(view, node, stops, c.state.Viewer(ctx, view))

@@ -34,7 +34,7 @@ function VolumeList() {
   return html`
     <${Table} rows=${volumes?.toSorted((a, b) => urgency(b) - urgency(a) || byName(a.id, b.id))} problem=${problem} keyOf=${keyOf}
       empty="No volumes. A named volume appears here when a service that mounts it starts."
-      columns=${{ Volume: ({ id }) => html`<a href=${linkTo("volumes", id)}>${id}</a>`, ...columns }} />
+      columns=${{ Volume: ({ id, hostPath }) => html`<a href=${linkTo("volumes", id)}>${id}</a>${hostPath && ` (host directory ${hostPath})`}`, ...columns }} />
     <${SetAside} />
     <section aria-labelledby="state"><h2 id="state">Backups of the cluster's state</h2>
       <${Table} rows=${live.cluster.stateBackups ?? []} keyOf=${(backup) => backup.target}
