@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/nodeagent/archive"
 	"github.com/gitswarm/gitswarm/nodeagent/internal/volumesync"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime"
@@ -40,7 +41,11 @@ func (a *Agent) packLive(ctx context.Context, volume swarm.VolumeID, to io.Write
 	} else if err != nil {
 		return "", fmt.Errorf("take a snapshot: %w", err)
 	}
-	sum, err := archive.Pack(ctx, dir, to, nil)
+	name := "."
+	if hostdir.IsVolume(volume) {
+		name = runtime.DataDir
+	}
+	sum, err := archive.PackAs(ctx, dir, name, to, nil)
 	return sum.Digest, err
 }
 
@@ -57,7 +62,7 @@ func (a *Agent) hasFiles(volume swarm.VolumeID) (found bool, err error) {
 		switch {
 		case errors.Is(err, fs.ErrNotExist): // the volume is in use
 			return nil
-		case err == nil && entry.Type().IsRegular() && filepath.Dir(name) != root:
+		case err == nil && entry.Type().IsRegular() && (filepath.Dir(name) != root || hostdir.IsVolume(volume)):
 			found = true
 			return fs.SkipAll
 		}

@@ -161,7 +161,7 @@ func (r Request) plan(ctx context.Context, header backup.Header, view *store.Vie
 	original, _ := view.Cluster()
 	marker, _ := r.Target.Marker(ctx) // it may be lost; the first claim replaces it
 	site.After = max(original.Epoch, marker.Epoch)
-	lost := lostVolumes(view)
+	lost := union(lostVolumes(view), lostDirectories(view, r.Rehearsal))
 	for _, target := range view.BackupTargets() {
 		record := view.StateBackup(target.Name)
 		record.Attempted, record.Problem, record.Recovering, record.Recovery = r.Place.Now, "", nil, swarm.SiteRecovery{}

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/manager/scheduler"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/reconciler"
@@ -123,40 +122,4 @@ func immovableReason(view *store.View, w scheduler.Wanted, node swarm.NodeID, ha
 		return "no other node accepts tasks"
 	}
 	return "no other node meets its requirements"
-}
-
-// LeftBehind returns the replicas that a drain would separate from their bind mounts, by starting
-// them on another node, at once or when they are started again. The stops argument is the
-// result of MustStop. Those replicas are excluded, unless they move as soon as another node has room.
-func LeftBehind(view *store.View, node swarm.NodeID, stops []string, read func(swarm.StackName) (reconciler.View, error)) (replicas []string) {
-	for _, task := range view.TasksOn(node) {
-		if task.Job {
-			continue
-		}
-		stackView, err := read(task.Service.Stack())
-		if err != nil {
-			continue
-		}
-		service, found := restartsAs(stackView, task)
-		fitsElsewhere := func() bool {
-			return slices.ContainsFunc(view.Nodes(), func(other swarm.Node) bool { return other.ID != node && service.Fits(&other) })
-		}
-		if !task.Status.State.Live() || task.Desired > swarm.DesiredRun {
-			// A stopped replica starts again with the newest definition, and has data only where it last ran.
-			service, found = stackView.Accepted.Service(task.Service.Name())
-			home, abandoned := storedDirectories(view, stackView, service).home(service, task.Slot)
-			hasData := len(hostdir.Data(&service)) > 0 && home == node && !abandoned
-			found = found && hasData && fitsElsewhere()
-		}
-		dirs := service.WrittenFolders()
-		if !found || service.Mode.PerNode() || len(dirs) == 0 {
-			continue
-		}
-		stays := slices.ContainsFunc(stops, isStopOf(task)) && (!fitsElsewhere() || isPinned(view, stackView, service, task))
-		if !stays {
-			replicas = append(replicas, stopPrefix(task)+strings.Join(dirs, ", "))
-		}
-	}
-	slices.Sort(replicas)
-	return slices.Compact(replicas)
 }

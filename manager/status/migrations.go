@@ -118,7 +118,7 @@ func (s Snapshot) migratedVolumes(scope migration.Scope) (volumes []swarm.Volume
 	}
 	for i := range s.Stacks {
 		if r := &s.Stacks[i]; r.Preview == nil {
-			content, _ := s.ContentOf(r.Healthy)
+			content, _ := s.volumeContent(r.Healthy)
 			volumes = append(volumes, scope.Volumes(r.Name, content)...)
 		}
 	}

@@ -83,7 +83,7 @@ func (s Snapshot) protectedVolumes(r swarm.StackRecord) []*protected {
 		}
 		return all[i]
 	}
-	if content, _ := s.ContentOf(Target(r)); content != nil {
+	if content, _ := s.volumeContent(Target(r)); content != nil {
 		for _, policy := range backuppolicy.Of(&s.cluster.Settings, &r, content.Services) {
 			if !policy.Declared && !s.coversByDefault(r.Name, policy.Volume) {
 				continue
@@ -312,7 +312,7 @@ func (p *protected) configuredSince(service string, has func(swarm.Service) bool
 		if ended.Phase != swarm.PhaseHealthy {
 			continue
 		}
-		content, _ := p.ContentOf(ended.To)
+		content, _ := p.volumeContent(ended.To)
 		if earlier, ok := content.Service(service); !ok || !has(earlier) {
 			return since
 		}

@@ -190,7 +190,7 @@ func (p *placedSet) bestMove(replicas []placedReplica, allowed func(to *swarm.No
 // a directory of a volume with other replicas or services on purpose.
 func (p *placedSet) isBound(replica placedReplica) bool {
 	service := replica.service
-	if service.Task.Beside() != "" || service.Task.MountsWorkTree() {
+	if service.Task.Beside() != "" || service.Task.MountsWorkTree() || sharesHostDirectory(service, replica.Slot) {
 		return true
 	}
 	if !p.hasVolumeHere(replica) || service.Quorum != "" && service.Replicas > 1 {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -94,7 +95,7 @@ func (ch *change) switchBlocker(r swarm.Restore) (string, swarm.RestoreFailure) 
 	if ch.outlivedPreview(r) {
 		return "its preview was removed", swarm.RestoreCanceled
 	}
-	if v, _ := get[swarm.KeptVolume](ch.txn, tableVolumes, volumeKey(r.Volume, r.Node)); !v.Held || !v.Current() {
+	if !slices.ContainsFunc(ch.copiesOf(r.Volume), func(v swarm.KeptVolume) bool { return v.Node == r.Node && v.Held && v.Current() }) {
 		return "the volume was released or replaced during the restore", ""
 	}
 	if v, _ := get[swarm.KeptVolume](ch.txn, tableVolumes, volumeKey(r.Volume, r.To)); !v.Dropped.IsZero() {
@@ -136,6 +137,10 @@ func (ch *change) holdCopies(r swarm.Restore, held bool) {
 // switchToStaged makes the restored copy the volume. Other nodes set their copies aside, unless
 // replicas that were not restored still need them.
 func (ch *change) switchToStaged(r swarm.Restore) {
+	if hostdir.IsVolume(r.Volume) {
+		ch.switchHostDirectory(r)
+		return
+	}
 	restored := swarm.KeptVolume{
 		ID: r.Volume, Node: r.To, Created: ch.now, Asked: ch.operatorCreated(r.Volume), Stamp: r.After, StampState: swarm.StampPending,
 		Slots: r.Slots,

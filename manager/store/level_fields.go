@@ -500,6 +500,7 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.Volume]("Implicit"):       swarm.DefaultsLevel,
 
 		fieldOf[swarm.NodeDescription]("NetworkMounts"): swarm.DefaultsLevel,
+		fieldOf[swarm.Startup]("Required"):              swarm.DefaultsLevel,
 		fieldOf[hostdir.Claim]("Role"):                  swarm.DefaultsLevel,
 		fieldOf[hostdir.Claim]("Stamp"):                 swarm.DefaultsLevel,
 

@@ -10,6 +10,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/backuppolicy"
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/dbserver"
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/manager/internal/dbdump"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -51,7 +52,9 @@ func (d *stackData) addMount(view *store.View, service swarm.Service, m swarm.Mo
 	kept, _ := placement.VolumesNamed(view, id)
 	switch name := view.VolumeName(id).Shown(); {
 	case m.Kind == swarm.MountBind && m.WrittenData(d.record.Name) != "":
-		d.skip(m.Source, "it is a host directory")
+		d.skip(m.Source, "it is a host directory that cannot be restored by itself")
+	case hostdir.IsVolume(id) && len(copiesOf(view, id)) == 0:
+		d.skip(hostdir.AsBind(m).Source, "it has no files, or is a network share")
 	case m.Filesystem != "" && m.Filesystem != "tmpfs":
 		d.skip(swarm.NewVolumeID(d.record.Name, m.Volume).Shown(), "it is a network share")
 	case m.Kind != swarm.MountVolume || m.Source == "":

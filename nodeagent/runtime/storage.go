@@ -43,7 +43,7 @@ func (r *Runtime) prepareMounts(ctx context.Context, b *blueprint, im *image) ([
 	if err != nil {
 		return nil, err
 	}
-	var volumes []string
+	volumes := hostVolumesOf(b.Container)
 	for i, m := range b.Spec.Mounts {
 		var source string
 		switch m.Kind {

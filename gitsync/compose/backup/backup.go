@@ -6,11 +6,13 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/internal/util/boolean"
 	"github.com/gitswarm/gitswarm/internal/util/cron"
 	"github.com/gitswarm/gitswarm/internal/util/duration"
@@ -74,6 +76,9 @@ func (r parser) policy(mounts []swarm.Mount) *swarm.BackupPolicy {
 	}
 	r.retention(policy)
 	r.offsite(policy)
+	if policy.Incremental && hostdir.IsVolume(swarm.NewVolumeID("", policy.Volume)) {
+		refuse("incremental", "is not available for a host directory")
+	}
 	policy.Verify, policy.Mask = r.verify(policy), r.mask(policy)
 	policy.Continuous, policy.BeforeMigrations = r.continuous(), r.flag("before_migrations")
 	return policy
@@ -133,6 +138,17 @@ func RefuseSecond(services []swarm.Service, refuse func(service, key, format str
 func (r parser) volume(mounts []swarm.Mount) string {
 	names := writableVolumes(mounts)
 	named := r.text("volume")
+	for _, m := range mounts { // the image is not known yet, so any directory may be named
+		if isNamed := named != "" && (named == m.Volume || path.Clean(named) == hostdir.Path(m)); isNamed && m.Kind == swarm.MountBind && !m.ReadOnly {
+			return hostdir.VolumeName(m.Source)
+		}
+	}
+	if dirs := hostdir.Data(&swarm.Service{Task: swarm.TaskSpec{Mounts: mounts}}); len(names) == 0 && named == "" && len(dirs) > 0 {
+		if len(dirs) > 1 {
+			r.refuse("", "the service writes to several host directories; set volume: to one of their paths")
+		}
+		return hostdir.VolumeName(dirs[0].Source)
+	}
 	switch {
 	case len(names) == 0:
 		r.refuse("", "the service has no writable volume to back up")

@@ -37,7 +37,7 @@ func nodeDrainCommand(a *cli.App) *cobra.Command {
 			"A member of a quorum group stops only while the other members are healthy. If every other node has a member,\n" +
 			"it stays with its volume and is stopped until the node is activated. So is a service that looks like one.\n\n" +
 			"Before it drains the node, the command lists the volumes that move and the replicas that will be stopped.\n" +
-			"It also lists replicas that write to bind mounts, because their data stays on the node. On a terminal,\n" +
+			"Replicas with data in a host directory stop and wait, because it cannot move. On a terminal,\n" +
 			"the command then prompts for confirmation; otherwise it only prints a warning.",
 		Example: "  gitswarm node drain w2 --wait\n  gitswarm node activate w2",
 		RunE: func(cmd *cobra.Command, args []string) error {

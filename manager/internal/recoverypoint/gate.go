@@ -10,6 +10,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/backuppolicy"
 	"github.com/gitswarm/gitswarm/internal/copies"
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/reconciler"
@@ -99,7 +100,7 @@ func completeRounds(state copies.State, stack reconciler.View, volume swarm.Volu
 			member := slices.ContainsFunc(state.Nodes, func(n swarm.Node) bool { return n.ID == part.Node })
 			return part.Slots != "" && member && len(recent.OfSlots(part.Slots)) == 0
 		}
-		policy, has := backuppolicy.Find(backuppolicy.Of(&state.Cluster.Settings, &stack.Record, stack.Healthy.Services), volume)
+		policy, has := backuppolicy.Find(backuppolicy.Of(&state.Cluster.Settings, &stack.Record, hostdir.AsVolumes(stack.Healthy).Services), volume)
 		if has && slices.ContainsFunc(volumeslots.Parts(state.Records, stack.Record, policy.Service, stack.Tasks), lacks) {
 			return attempts
 		}

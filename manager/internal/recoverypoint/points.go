@@ -11,6 +11,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/continuous"
 	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/dbupgrade"
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/manager/internal/migration"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/placement"
@@ -30,6 +31,7 @@ func (g *BackupGate) RecoveryPoints(ctx context.Context, view *store.View, stack
 	if stack.Record.Preview != nil || stack.Healthy == nil || stack.Accepted == nil {
 		return nil, nil
 	}
+	stack.Healthy, stack.Accepted = hostdir.AsVolumes(stack.Healthy), hostdir.AsVolumes(stack.Accepted)
 	points, err := g.beforeMigrations(ctx, view, stack)
 	points = append(points, beforeMajorVersions(view, stack)...)
 	slices.SortStableFunc(points, func(a, b Point) int { return cmp.Compare(a.Volume, b.Volume) })
@@ -80,6 +82,7 @@ func (g *BackupGate) beforeMigrations(ctx context.Context, view *store.View, sta
 		if err != nil {
 			return points, fmt.Errorf("read stack %s: %w", other.Name, err)
 		}
+		content = hostdir.AsVolumes(content)
 		points = append(points, pointsFor(view, other, content, scope.Volumes(other.Name, content), Migration)...)
 	}
 	return points, nil
