@@ -69,6 +69,9 @@ func TestReleasedDataDirectoriesOpen(t *testing.T) {
 			if r.has("docs.git") {
 				r.expectMounts()
 			}
+			if r.has("ledger.git") {
+				r.expectRecords()
+			}
 			r.expectDeployments()
 		})
 	}
@@ -279,6 +282,8 @@ func (r *released) expectContainers() {
 	r.t.Helper()
 	containers, volumes := 6, 2
 	switch {
+	case r.has("ledger.git"):
+		containers, volumes = 20, 6
 	case r.has("docs.git"):
 		containers, volumes = 16, 6
 	case r.has("wiki.git"):
@@ -394,6 +399,35 @@ func (r *released) expectMounts() {
 	r.expectFile("docs-store-1", "data/mark", "golden-renamed")
 	r.wait("rollback", "docs")
 	expectEdition("one")
+}
+
+// fact returns something that the release printed when it made the stacks "ledger" and "notes".
+func (r *released) fact(name string) string {
+	r.t.Helper()
+	text, err := os.ReadFile(r.srv("format5", name))
+	must(r.t, err)
+	return strings.TrimSpace(string(text))
+}
+
+// expectRecords uses the release's change records, plan ID, generated variables, preview and host directory.
+func (r *released) expectRecords() {
+	r.t.Helper()
+	r.expectFile("spool-filer-1", "data/mark", "golden-host")
+	r.expectFile("pr-7-ledger-web-1", "data/mark", strings.ReplaceAll(r.fact("seed"), " ", "\n")+"\ngolden-review")
+
+	r.expectFile("notes-desk-1", "data/mark", "golden-page")
+	r.wait("approve", r.fact("plan"))
+
+	r.wait("rollback", "ledger", r.fact("first")) // its commit has another change, with LEVEL=second
+	r.expectFile("ledger-web-1", "data/mark", "golden-row")
+	password, key, _ := strings.Cut(r.fact("generated"), " ")
+	r.run("exec", "ledger/web", "--", "/tiny", "append", "/data/log", "/proc/self/environ")
+	env := strings.Split(r.log("ledger/rows"), "\x00")
+	for _, want := range []string{"LEVEL=first", "DB_PASSWORD=" + password, "SIGNING_KEY=" + key} {
+		if !slices.Contains(env, want) {
+			r.t.Errorf("after the rollback, the environment of ledger/web is %q, want %s in it", env, want)
+		}
+	}
 }
 
 // expectFile waits until a replica sees a file with one line.
