@@ -27,7 +27,7 @@ func TestDocumentedStepsUpgradeThreeManagers(t *testing.T) {
 		}
 		c.run("upgrade", "--check")
 		c.run("upgrade")
-	})
+	}, (*cluster).writeToImplicitVolumes)
 }
 
 // Deployments must work with an old leader and an upgraded worker, and then with an upgraded leader
@@ -58,11 +58,16 @@ func TestMixedVersionsWithThreeManagers(t *testing.T) {
 }
 
 // eachRelease runs an upgrade scenario for each release. It forms a cluster of that release,
-// installs this build, and calls the given function under load.
-func eachRelease(t *testing.T, managers int, upgrade func(*cluster)) {
+// installs this build, and calls the given function under load. Each extra prepares the release's
+// cluster, and returns a check that runs last.
+func eachRelease(t *testing.T, managers int, upgrade func(*cluster), extras ...func(*cluster) (check func())) {
 	for release := range strings.FieldsSeq(*releases) {
 		t.Run(filepath.Base(release), func(t *testing.T) {
 			c := newCluster(t, release, managers)
+			var checks []func()
+			for _, prepare := range extras {
+				checks = append(checks, prepare(c))
+			}
 			var before []string
 			c.eventually("shop runs four containers", func() error { // the last node may have joined late
 				if before = c.shopContainers(); len(before) != 4 {
@@ -84,6 +89,9 @@ func eachRelease(t *testing.T, managers int, upgrade func(*cluster)) {
 			}
 			c.expectControlOfOldContainers(before)
 			c.expectOldLogs(logged)
+			for _, check := range checks {
+				check()
+			}
 		})
 	}
 }
