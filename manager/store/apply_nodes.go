@@ -55,8 +55,19 @@ func (ch *change) putNode(node swarm.Node) error {
 	if next.Returned && old.AwaitsVolumeReport() && !next.AwaitsVolumeReport() {
 		ch.stopUnconfirmed(next)
 	}
+	if known && next.Description.Level > old.Description.Level {
+		ch.markUpgraded(next)
+	}
 	ch.marks.written(node.ID)
 	return nil
+}
+
+// markUpgraded wakes the stacks that may have waited for a node's new data level. The last manager's is the cluster's.
+func (ch *change) markUpgraded(node swarm.Node) {
+	ch.marks.everything = ch.marks.everything || node.Role == swarm.RoleManager
+	for _, task := range values(ch.tasks.on(node.ID)) {
+		ch.marks.stack(task.Service.Stack())
+	}
 }
 
 // updateNodeSpec writes what a person wants of a node, and nothing that is not said: two
