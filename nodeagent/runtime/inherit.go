@@ -80,7 +80,7 @@ func (v *volumeStore) mountedBy(ctx context.Context, id swarm.TaskID) (targets [
 		target := filepath.Clean(m.Destination)
 		targets = append(targets, target)
 		delete(own, target)
-		m.Source = v.respell(m.Source)
+		m.Source = v.relocated(m.Source)
 		isImplicit := slices.ContainsFunc(implicit, func(i swarm.Mount) bool { return m.Source == filepath.Join(v.implicitDir(i), dataDir) })
 		if isImplicit || within(m.Source, filepath.Join(v.dir(containerID(id)), "volumes")) || within(m.Source, v.lineagesDir()) {
 			own[target] = m.Source
@@ -89,16 +89,12 @@ func (v *volumeStore) mountedBy(ctx context.Context, id swarm.TaskID) (targets [
 	return targets, own, nil
 }
 
-// respell returns the path of a container's own directory under the data directory's current name. A container
-// keeps the name that it was created with, which is a symbolic link if that directory has been moved since.
-func (p paths) respell(source string) string {
+// relocated returns where a container's own directory is now. The container keeps the path that it was created
+// with, although the data directory may have moved since. The rest of such a path has a container's ID.
+func (p paths) relocated(source string) string {
 	for _, dir := range []string{"/anonymous/", "/tasks/"} {
-		if former, rest, found := strings.CutLast(source, dir); found && former != p.config.Dir {
-			then, _ := os.Stat(former) // SameFile is false without them
-			now, _ := os.Stat(p.config.Dir)
-			if os.SameFile(then, now) {
-				return p.config.Dir + dir + rest
-			}
+		if _, rest, found := strings.CutLast(source, dir); found && pathExists(p.config.Dir+dir+rest) {
+			return p.config.Dir + dir + rest
 		}
 	}
 	return source
