@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/gitswarm/gitswarm/gitsync"
+	"github.com/gitswarm/gitswarm/internal/backuppolicy"
 	"github.com/gitswarm/gitswarm/internal/seeding"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -42,9 +43,10 @@ func (p *planner) previewDataChange(ctx context.Context, commit *gitsync.Commit)
 				return nil, err
 			}
 		}
-		for _, service := range cmp.Or(stack, &swarm.Stack{}).Services {
-			if service.Backup != nil {
-				lines = append(lines, p.describeSeed(record.Name, service))
+		cluster, _ := p.view.Cluster()
+		for _, policy := range backuppolicy.Of(&cluster.Settings, new(record), cmp.Or(stack, &swarm.Stack{}).Services) {
+			if policy.Declared || len(p.view.CopiesOf(policy.Volume)) > 0 {
+				lines = append(lines, p.describeSeed(record.Name, policy.Service))
 			}
 		}
 	}

@@ -39,6 +39,9 @@ type Backup struct {
 	Warning       string `json:"warning,omitempty" doc:"what the built-in command could not cover"`
 	Replicas      string `json:"replicas,omitempty" doc:"numbers of the replicas whose data it holds, such as 2 or 1-3"`
 
+	Kind string `json:"kind,omitempty" enum:"default,manual,recovery-point" doc:"why it was made; absent for a configured schedule and for older backups"`
+	Live bool   `json:"live,omitempty" doc:"its files were copied while the services ran"`
+
 	Set       string `json:"set,omitempty" doc:"ID of the backup of the whole stack that it belongs to"`
 	Temporary bool   `json:"temporary,omitempty" doc:"it was taken to fill another stack, and is deleted soon"`
 
@@ -70,7 +73,7 @@ func BackupOf(s Snapshot, b swarm.Backup) Backup {
 		Volume: s.shown(b.Volume), ID: b.ID, Service: string(b.Service), Node: string(b.Node), Hostname: s.listedHostname(b.Node),
 		Began: b.Began, Ended: optionalTime(b.Ended), Size: b.Size, Digest: string(b.Digest), By: b.By, Problem: b.Problem,
 		UID: b.Stamp.UID, Generation: b.Stamp.Generation, Replicas: string(b.Slots), Set: b.Set, Temporary: b.Temporary,
-		Type: string(b.Type), Files: b.Files, Failure: string(b.Failure), Warning: b.Warning,
+		Type: string(b.Type), Files: b.Files, Failure: string(b.Failure), Warning: b.Warning, Kind: string(b.Kind), Live: b.Live,
 	}
 	// The note depends only on the backups from before the volume started empty, so the others are not listed.
 	started := b.Identity(s.recordsOf(b.Volume)).Created
@@ -79,7 +82,7 @@ func BackupOf(s Snapshot, b swarm.Backup) Backup {
 	if c, ok := completed(list).Where(func(c copies.Copy) bool { return c.ID == b.ID }).Newest(); ok {
 		_, deployed := s.Record(b.Service.Stack())
 		view.Usable, view.Where, view.Note = c.Reachable && c.Defect != copies.FailedDrill, s.where(c), s.backupNote(list, c)
-		view.NeverRestored = deployed && s.lastRestored(b.Volume).IsZero()
+		view.NeverRestored = deployed && !b.Live && s.lastRestored(b.Volume).IsZero()
 	}
 	if c := b.Offsite; c.Target != "" {
 		view.Offsite = &OffsiteCopy{

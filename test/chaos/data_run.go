@@ -44,7 +44,7 @@ var bankFile = template.Must(template.New("").Parse(`services:
     healthcheck: {test: [CMD, pg_isready, -h, 127.0.0.1], interval: 10s, timeout: 10s, retries: 3, start_period: 2m, start_interval: 1s}
     deploy: {update_config: {monitor: 1s}, rollback_config: {monitor: 1s}}
     x-gitswarm:
-      backup: { {{- if not .Files}}type: postgres, schedule: "* * * * *", {{end}}keep: {{.Keep}}{{if .Continuous}}, continuous: true{{end}}}
+      backup: { {{- if not .Files}}type: postgres, schedule: "* * * * *", {{else}}schedule: "@yearly", {{end}}keep: {{.Keep}}{{if .Continuous}}, continuous: true{{end}}}
       standby: {interval: 8s}
 {{- if .Automatic}}
       failover: {max_data_loss: ` + maxDataLoss.String() + `}

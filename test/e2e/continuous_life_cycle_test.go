@@ -108,7 +108,7 @@ func TestContinuousBackupsNeverEndangerTheDatabase(t *testing.T) {
 		expectIDs(t, "the copy", w.open(atTime(at)...), committedBy(w.entries(), at))
 	}
 
-	shop.backup = ""
+	shop.backup = "continuous: false"
 	w.deploy(shop, 0)
 	w.eventually("the slot and its limit are gone", func() bool { return w.sql("SELECT count(*) FROM pg_replication_slots", limit) == "0\n-1" })
 	if windows := w.windows(); len(windows) != 2 || slices.ContainsFunc(windows, func(w listedWindow) bool { return w.Ending == "" }) {

@@ -30,18 +30,19 @@ services:
   db:
     <<: *database
     volumes: ["data:/var/lib/postgresql/data"]
-    x-gitswarm: {backup: {type: postgres}}
+    x-gitswarm: {backup: {type: postgres, continuous: false}}
   empty:
     <<: *database
     ports: ["%d:5432"]
+    x-gitswarm: {backup: false}
   notes:
     <<: *files
     volumes: ["notes:/files"]
-    x-gitswarm: {backup: {}}
+    x-gitswarm: {backup: {schedule: "@yearly"}}
   uploads:
     <<: *files
     volumes: ["uploads:/files"]
-    x-gitswarm: {backup: {incremental: true}}
+    x-gitswarm: {backup: {schedule: "@yearly", incremental: true}}
   broken:
     <<: *files
     volumes: ["broken:/files"]

@@ -26,7 +26,7 @@ type site struct {
 // cluster and takes each kind of volume through the real one.
 func TestSiteIsRestoredFromTheBucket(t *testing.T) {
 	s := newSite(t)
-	const withBackup, withoutBackup = "x-gitswarm: {backup: {}}", ""
+	const withBackup, withoutBackup = `x-gitswarm: {backup: {schedule: "@yearly"}}`, "x-gitswarm: {backup: false}"
 	const onManager = "placement: {constraints: [node.role == manager]}"
 	s.deployStack("global", "mode: global, "+onManager, withBackup)
 	s.deployStack("plain", onManager, withBackup)

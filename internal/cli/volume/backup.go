@@ -112,6 +112,8 @@ func showBackups(a *cli.App, backups []status.Backup) {
 			size, note = "", "failed: "+backup.Problem
 		case backup.Temporary:
 			note = "temporary: taken to fill another stack"
+		case backup.Kind == string(swarm.RecoveryPoint) && note == "":
+			note = "before the " + backup.By
 		case backup.Set != "" && note == "":
 			note = "whole stack: " + backup.Set
 		}
