@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/backuppolicy"
 	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/internal/site/recovery"
@@ -217,7 +218,7 @@ func (t *term) plan(ctx context.Context, view *store.View, record swarm.StateBac
 			}
 			wanted[id] = wanted[id].With(volumeslots.Wanted(owner, service, view.Tasks(stack)).List()...)
 			shared[id] = shared[id] || volumeslots.Directories(id, stack, []swarm.Service{service}, "1") == nil
-			if image := t.Image(view, content, service); image.Lost && service.Backup != nil {
+			if image := t.Image(view, content, service); image.Lost && (service.Backup != nil || backuppolicy.DumpType(stack, &service, id) != "") {
 				images[id] = image
 			}
 			mounted[id], perNode[id] = true, perNode[id] || service.Mode.PerNode()
