@@ -32,13 +32,15 @@ func keepSpec(service *swarm.Service, before []*swarm.Stack) (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		if !bytes.Equal(container, wanted) {
+		namesVolumes := stack.MayWriteRepository() && !service.Task.SameRepositoryPaths(&prev.Task)
+		if namesVolumes || !bytes.Equal(container, wanted) {
 			continue
 		}
 		if stopping := swarm.StoppingOf(service.Task); stopping != swarm.StoppingOf(prev.Task) {
 			service.Stopping = stopping
 		}
 		files := service.Task.Files
+		prev.Task = prev.Task.WithRepositoryVolumes(service.Task.RepositoryVolumes())
 		service.Task, service.Spec = prev.Task.WithImplicitVolumes(service.Task.ImplicitVolumes()), prev.Spec
 		if externalRenamed(files, prev.Task.Files) {
 			service.Task.Files = files
@@ -74,7 +76,7 @@ func externalRenamed(files, prev []swarm.File) bool {
 
 // containerOf encodes spec without the fields that do not affect a running container.
 func containerOf(spec swarm.TaskSpec) ([]byte, error) {
-	spec = spec.WithoutImplicitVolumes()
+	spec = spec.WithoutImplicitVolumes().WithRepositoryVolumes(nil)
 	spec.StopSignal, spec.StopGrace = "", 0
 	spec.Files = slices.Clone(spec.Files)
 	for i := range spec.Files {

@@ -89,7 +89,8 @@ type volumeCopies interface {
 	StandbyDir() string
 	EachDataDir(visit func(kind swarm.DataKind, id swarm.VolumeID, dir string))
 	LineageDir(swarm.TaskID) string
-	ExamineVolumes(context.Context, swarm.TaskID, []swarm.Mount) (swarm.Writes, error)
+	ExamineVolumes(context.Context, swarm.TaskID, []swarm.Mount, []swarm.File) (swarm.Writes, error)
+	HiddenFile(swarm.TaskID) swarm.HiddenFile
 	FirstWrites() <-chan struct{}
 	CheckUnused(context.Context, swarm.VolumeID) error
 	WhileFrozen(ctx context.Context, volumes []swarm.VolumeID, readOnly func(swarm.TaskID) bool, limit time.Duration,

@@ -1,6 +1,7 @@
 package nodeagent
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/gitswarm/gitswarm/nodeagent/converge"
@@ -51,13 +52,13 @@ func (w *worker) withFinalWrites(ctx context.Context, status swarm.TaskStatus) s
 // whether it has learned something.
 func (w *worker) examineVolumes(ctx context.Context, due func(converge.Observed) bool) (changed bool) {
 	w.mu.Lock()
-	implicit, seen := w.task.Implicit, w.seen
+	implicit, seen, files := w.task.Implicit, w.seen, cmp.Or(w.spec, &swarm.TaskSpec{}).Files
 	w.mu.Unlock()
 	hasRun := seen.Container == converge.Running || seen.Container == converge.Exited
 	if len(implicit) == 0 || !hasRun || w.agent.runtime.copies == nil || !due(seen) {
 		return false
 	}
-	writes, err := w.agent.runtime.copies.ExamineVolumes(ctx, w.id, implicit)
+	writes, err := w.agent.runtime.copies.ExamineVolumes(ctx, w.id, implicit, files)
 	if err != nil {
 		w.agent.log.Error("failed to examine a container's anonymous volumes", "task", w.id, "err", err)
 	}

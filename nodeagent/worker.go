@@ -25,6 +25,8 @@ type worker struct {
 	probes sync.WaitGroup
 	life   context.Context // of run
 
+	hidden hiddenCheck
+
 	observing sync.Mutex // orders the looks at its host directories
 
 	mu       sync.Mutex
@@ -80,6 +82,7 @@ func (w *worker) run(ctx context.Context) {
 	w.watchFirstStart(w.first)
 	for {
 		w.examineNewVolumes(ctx)
+		w.checkHiddenFiles()
 		verb, status, say := w.decide()
 		if say && verb == converge.Start && status == (swarm.TaskStatus{State: swarm.TaskPrepared}) {
 			w.persist(status)

@@ -22,6 +22,9 @@ type View struct {
 
 	PreStart []swarm.Task // the tasks of pre_start steps, which are not in Tasks
 
+	// Latecomers are the tasks that lack a path of the repository which has become a volume since they were created.
+	Latecomers map[swarm.TaskID]bool
+
 	// Specs are those of tasks that neither content has any more, by digest; of
 	// services with OnChange, and of single writers that are removed.
 	Specs map[swarm.Digest]*swarm.TaskSpec

@@ -1,9 +1,18 @@
 package swarm
 
-// HiddenFile is a file of a container's image or revision that it does not see, because a written volume has
-// another version of the file, or lacks it.
+// HiddenFile is a version of a file that a container does not see, because its volume has another.
 type HiddenFile struct {
-	Volume VolumeID `cbor:"1,keyasint,omitempty"` // empty if no file is hidden
-	Name   string   `cbor:"2,keyasint,omitempty"` // relative to the volume
-	InGit  bool     `cbor:"3,keyasint,omitempty"` // it is a file of the repository, and not of the image
+	Volume VolumeID      `cbor:"1,keyasint,omitempty"` // empty if no file is hidden
+	Name   string        `cbor:"2,keyasint,omitempty"` // relative to the volume
+	Which  HiddenVersion `cbor:"3,keyasint,omitempty"`
 }
+
+// HiddenVersion says where the hidden version of a file comes from.
+type HiddenVersion uint8
+
+// The origins of a hidden version.
+const (
+	HiddenImage   HiddenVersion = iota // the volume was filled from an earlier image
+	HiddenGit                          // a container has written to the file, which is no text
+	HiddenWritten                      // git's version has replaced what a container wrote
+)

@@ -34,11 +34,19 @@ type Writes struct {
 	// Examined is set once the node watches the volumes. Until then, each of them may hold data.
 	Examined bool   `cbor:"1,keyasint,omitempty"`
 	Written  uint64 `cbor:"2,keyasint,omitempty"` // has bit i set if something has written to Task.Implicit[i]
+
+	// Separate is set if the container has its own files at a path of the repository, although the node has the volume.
+	Separate bool `cbor:"450,keyasint,omitempty"`
+	// Predates is set if the container is from before such volumes existed. An upgrade must not replace it.
+	Predates bool `cbor:"451,keyasint,omitempty"`
 }
 
 // With returns what is known after a further report.
 func (w Writes) With(report Writes) Writes {
-	return Writes{Examined: w.Examined || report.Examined, Written: w.Written | report.Written}
+	return Writes{
+		Examined: w.Examined || report.Examined, Written: w.Written | report.Written,
+		Separate: w.Separate || report.Separate, Predates: w.Predates || report.Predates,
+	}
 }
 
 // None reports whether the volumes are known to hold no data.
@@ -128,7 +136,7 @@ func (t TaskSpec) WithImplicitVolumes(implicit []Mount) TaskSpec {
 	}
 	t.Mounts = slices.Clone(t.Mounts)
 	for _, mount := range implicit {
-		if at := slices.IndexFunc(t.Mounts, func(m Mount) bool { return m.Anonymous() && m.Target == mount.Target }); at >= 0 {
+		if at := slices.IndexFunc(t.Mounts, func(m Mount) bool { return (m.Anonymous() || m.Repository) && m.Target == mount.Target }); at >= 0 {
 			t.Mounts[at] = mount
 		} else {
 			t.Mounts = append(t.Mounts, mount)
@@ -200,9 +208,9 @@ func (s Stack) WithImplicitVolumes() Stack {
 func (s Stack) WithoutImplicitVolumes() Stack {
 	s.Services = slices.Clone(s.Services)
 	for i := range s.Services {
-		s.Services[i].Task = s.Services[i].Task.WithoutImplicitVolumes()
+		s.Services[i].Task = s.Services[i].Task.WithoutImplicitVolumes().WithRepositoryVolumes(nil)
 	}
-	s.Volumes = slices.DeleteFunc(slices.Clone(s.Volumes), func(v Volume) bool { return v.Implicit && v.ID == "" })
+	s.Volumes = slices.DeleteFunc(slices.Clone(s.Volumes), func(v Volume) bool { return v.Implicit && v.ID == "" || v.Repository })
 	return s
 }
 

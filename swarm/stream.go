@@ -129,7 +129,4 @@ type Usage struct {
 	Read        int64         `cbor:"9,keyasint,omitempty"`   // bytes from disks; with control groups of version 1, without what the kernel wrote later
 	Written     int64         `cbor:"10,keyasint,omitempty"`  // likewise, to disks
 	Empty       []VolumeID    `cbor:"100,keyasint,omitempty"` // named volumes that it mounts and that hold nothing, sorted
-
-	// Modified names a file that the container has written into a mounted directory of the repository.
-	Modified string `cbor:"365,keyasint,omitempty" json:",omitempty"`
 }

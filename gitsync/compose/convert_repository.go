@@ -47,10 +47,6 @@ func (c *conversion) repository(task *swarm.TaskSpec, service string, from types
 
 	file.Target, file.Writable = path.Clean(from.Target), !from.ReadOnly
 	task.Files = append(task.Files, file)
-	if file.Writable {
-		c.warn(at, rule, service, "each container gets its own copy of %s from git, and what it writes there is lost when it is restarted or replaced; "+
-			"use a named volume for persistent data, or add :ro", name)
-	}
 	if file.Writable && file.Kind == swarm.FileRepo {
 		c.result.Locked = append(c.result.Locked, name)
 	}

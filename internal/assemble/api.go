@@ -29,6 +29,7 @@ func (p *Parts) API(c api.Config) *api.Server {
 	m := p.Leader
 	c.Sources, c.Rollouts, c.Stacks, c.Volumes, c.Networks, c.Planner, c.Runs = m, m, m, m, m, m, m
 	c.Nodes, c.Keys, c.Upkeep, c.Users, c.Registries, c.Webhooks, c.Outages = m, m, m, m, m, m, m
+	c.Complete = m.WithRepositoryVolumes
 	c.Blobs, c.Secrets, c.Backups, c.Hosts = p.Blobs, p.Secrets, p.Backups, p.Hosts
 	c.Previews, c.Notifications, c.KV = reportedPreviews{p.Previews, p.reviewer}, p.News, operator.New(p.Store, p.KV)
 	c.TLSHosts, c.AwaitedHosts = p.Hosts.TLSHosts, p.Hosts.AwaitedHosts

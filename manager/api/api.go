@@ -37,6 +37,9 @@ type Config struct {
 	Changes func() Changes // of anything that a View shows
 	Blobs   Blobs
 
+	// Complete adds to a stored revision what depends on the cluster's state. It is optional.
+	Complete func(*swarm.Stack) *swarm.Stack
+
 	Sources  Sources
 	Rollouts Rollouts
 	Stacks   Stacks
@@ -125,7 +128,7 @@ func New(config Config) *Server {
 		config.Explain = func(err error) error { return err }
 	}
 	s := &Server{
-		Config: config, contents: stackCache{blobs: config.Blobs}, started: time.Now(),
+		Config: config, contents: stackCache{blobs: config.Blobs, complete: config.Complete}, started: time.Now(),
 		jobs: &idtoken.Checker{Client: config.Forges, Log: config.Log},
 	}
 	s.logins = login.New(login.Config{Cluster: s.cluster, Tokens: s.tokens, Checker: s.jobs, Client: config.Forges, Log: config.Log})

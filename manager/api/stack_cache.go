@@ -15,12 +15,22 @@ const maxCachedStacks = 1024
 // stackCache loads rendered stacks from the blob store and caches them by digest. A digest always
 // refers to the same data, so entries are never invalidated.
 type stackCache struct {
-	blobs   Blobs
+	blobs    Blobs
+	complete func(*swarm.Stack) *swarm.Stack // optional; adds what depends on the cluster's state
+
 	mu      sync.Mutex
 	entries map[swarm.Digest]*swarm.Stack
 }
 
 func (c *stackCache) load(ctx context.Context, digest swarm.Digest) (*swarm.Stack, error) {
+	stack, err := c.decode(ctx, digest)
+	if err != nil || c.complete == nil {
+		return stack, err
+	}
+	return c.complete(stack), nil
+}
+
+func (c *stackCache) decode(ctx context.Context, digest swarm.Digest) (*swarm.Stack, error) {
 	if digest == "" {
 		return nil, fmt.Errorf("read rendered stack: empty content digest")
 	}

@@ -176,6 +176,8 @@ func sanitized(s swarm.TaskStatus) swarm.TaskStatus {
 	if s.Cause != swarm.CauseContent && s.Cause != swarm.CauseEnvironment {
 		s.Cause = ""
 	}
+	s.Hidden.Volume = swarm.VolumeID(strings.ToValidUTF8(shorten.Prefix(string(s.Hidden.Volume), maxMessage), "?"))
+	s.Hidden.Name = strings.ToValidUTF8(shorten.Prefix(s.Hidden.Name, maxMessage), "?")
 	s.Stray.Path = strings.ToValidUTF8(shorten.Prefix(s.Stray.Path, maxMessage), "?")
 	s.DataChange.Target = strings.ToValidUTF8(shorten.Prefix(s.DataChange.Target, maxMessage), "?")
 	return swarm.TaskStatus{
@@ -186,7 +188,7 @@ func sanitized(s swarm.TaskStatus) swarm.TaskStatus {
 		MissingDirectory: strings.ToValidUTF8(shorten.Prefix(s.MissingDirectory, maxMessage), "?"), EmptyMounts: s.EmptyMounts,
 		StartedEmpty: s.StartedEmpty, DataChange: s.DataChange,
 
-		Incomplete: strings.ToValidUTF8(shorten.Prefix(s.Incomplete, maxMessage), "?"), Stray: s.Stray, Writes: s.Writes,
+		Incomplete: strings.ToValidUTF8(shorten.Prefix(s.Incomplete, maxMessage), "?"), Stray: s.Stray, Writes: s.Writes, Hidden: s.Hidden,
 	}
 }
 
@@ -204,7 +206,7 @@ func isNews(known, report swarm.TaskStatus) bool {
 	}
 	return report.State > known.State || report.Message != known.Message || report.Unready != known.Unready ||
 		report.Pulled != known.Pulled || report.Cause != known.Cause || report.Reloads > known.Reloads ||
-		report.OOMKills > known.OOMKills || report.Incomplete != known.Incomplete || report.Stray != known.Stray
+		report.OOMKills > known.OOMKills || report.Incomplete != known.Incomplete || report.Stray != known.Stray || report.Hidden != known.Hidden
 }
 
 // reportedStatus returns what is stored of an agent's report about a task.

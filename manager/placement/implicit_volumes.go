@@ -127,8 +127,15 @@ func lineageOf(stackView reconciler.View, service swarm.Service, task swarm.Task
 // implicitVolumesOf returns Task.Implicit for a task that has a node.
 func (p *Placer) implicitVolumesOf(stackView reconciler.View, task swarm.Task) []swarm.Mount {
 	service, _ := ServiceOf(stackView, task)
-	mounts := service.Task.ImplicitVolumes()
-	if len(mounts) == 0 || task.Run != nil {
+	return p.implicitVolumesAs(stackView, service, task)
+}
+
+func (p *Placer) implicitVolumesAs(stackView reconciler.View, service swarm.Service, task swarm.Task) (mounts []swarm.Mount) {
+	if task.Run == nil {
+		mounts = service.Task.ImplicitVolumes()
+	}
+	mounts = append(mounts, p.repositoryVolumesOf(stackView, service, task)...)
+	if mounts = mounts[:min(len(mounts), swarm.MaxImplicitVolumes)]; len(mounts) == 0 {
 		return nil
 	}
 	if node := nodeIn(stackView.Nodes, task.Node); node.Description.Level < swarm.DefaultsLevel || !p.store.Speaks(swarm.DefaultsLevel) {

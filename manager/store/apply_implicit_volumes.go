@@ -19,7 +19,11 @@ func (ch *change) noteWrites(id swarm.TaskID, report swarm.Writes) {
 	ch.tasks.put(t)
 	ch.marks.stack(t.Service.Stack())
 	for i, mount := range t.Implicit {
-		if fresh&(1<<i) != 0 {
+		switch {
+		case fresh&(1<<i) == 0:
+		case mount.Repository:
+			ch.recordRepositoryVolume(t, swarm.VolumeID(mount.Source))
+		default:
 			ch.recordImplicitVolume(t, swarm.VolumeID(mount.Source))
 		}
 	}

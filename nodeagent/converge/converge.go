@@ -67,7 +67,8 @@ type Observed struct {
 
 	Stray *swarm.StrayData // nil while the last report stands
 
-	Writes swarm.Writes // to its implicit volumes
+	Hidden swarm.HiddenFile // see swarm.TaskStatus
+	Writes swarm.Writes     // to its implicit volumes
 }
 
 // Refusal is why a task could not be prepared or started.

@@ -22,7 +22,7 @@ func Status(want *swarm.AssignedTask, seen Observed) swarm.TaskStatus {
 		status.OOMKills, status.Message = seen.OOMKills, withOOMKills(status.Message, seen.OOMKills)
 	}
 	if status.State.Running() {
-		status.Incomplete = seen.Incomplete
+		status.Incomplete, status.Hidden = seen.Incomplete, seen.Hidden
 	}
 	status.StartedEmpty = cmp.Or(seen.StartedEmpty, seen.Last.StartedEmpty)
 	status.DataChange = cmp.Or(seen.DataChange, seen.Last.DataChange)

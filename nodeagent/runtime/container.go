@@ -66,6 +66,8 @@ type task struct {
 	id   swarm.TaskID
 	cid  string
 	life *life // nil while there is no container; guarded by Runtime.mu
+
+	prepared *Container // from Create to Start, if it has checkouts; guarded by op
 }
 
 // life is one container, from its creation to its end.
@@ -194,7 +196,24 @@ func (r *Runtime) create(ctx context.Context, t *task, c Container) error {
 	}
 
 	r.begin(t, &life{container: container, task: created, replica: replica{c.Service, c.Slot}})
+	if t.prepared = nil; len(b.checkouts) > 0 {
+		t.prepared = &c
+	}
 	return nil
+}
+
+// joinNewVolumes creates a container again before it starts, if a path of the repository has become a volume
+// meanwhile. That happens when its predecessor first writes there as it stops.
+func (r *Runtime) joinNewVolumes(ctx context.Context, t *task) error {
+	c := t.prepared
+	if l, err := r.alive(t.id); c == nil || err != nil || l.over() {
+		return nil
+	}
+	defer func() { t.prepared = nil }()
+	if lacks, err := r.lacksVolume(ctx, t.cid); err != nil || !lacks {
+		return err
+	}
+	return r.create(ctx, t, *c)
 }
 
 // plan prepares all that the spec refers to.
@@ -235,10 +254,11 @@ func (r *Runtime) plan(ctx context.Context, t *task, c Container) (*blueprint, *
 	if err := b.joinNamespaces(r); err != nil {
 		return nil, nil, err
 	}
+	checkedOut := b.takeCheckouts()
 	if b.mounts, err = r.prepareMounts(ctx, b, im); err != nil {
 		return nil, nil, err
 	}
-	return b, im, r.mountDirectories(b)
+	return b, im, r.mountDirectories(ctx, b, checkedOut)
 }
 
 // record writes containerd's record of the container, and then makes its
@@ -325,10 +345,14 @@ func (r *Runtime) workFor(b *blueprint) shim.Work {
 func (r *Runtime) Start(ctx context.Context, id swarm.TaskID) (pid int, err error) {
 	defer r.deferPauses(containerID(id))()
 	copying := r.namespaced(ctx)
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(copying), undoTimeout)
-	defer cancel()
 	t, unlock := r.lock(id)
 	defer unlock()
+	err = r.joinNewVolumes(context.WithoutCancel(copying), t)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(copying), undoTimeout)
+	defer cancel()
+	if err != nil {
+		return 0, errors.Join(err, r.clear(ctx, t))
+	}
 	l, err := r.alive(id)
 	if err != nil || l.over() {
 		return 0, err
@@ -357,6 +381,9 @@ func (r *Runtime) Start(ctx context.Context, id swarm.TaskID) (pid int, err erro
 	}
 	if err == nil {
 		err = r.updateImageFiles(copying, id)
+	}
+	if err == nil {
+		err = r.updateCheckouts(copying, id)
 	}
 	if err == nil {
 		err = r.inheritSynced(copying, l, id)

@@ -15,9 +15,9 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// A container sees a directory of the repository through an overlay of its own. The overlay takes the
-// container's writes, the mount points of nested mounts, and the files of a hot reload, so the tree
-// beneath it never changes.
+// A container sees a directory of the repository that nothing writes to through an overlay of its own. The
+// overlay takes the mount points of nested mounts and the files of a hot reload, so the tree beneath it never
+// changes. For the other directories, see checkouts.go.
 
 // treesFile lists the trees of an overlay: the lower layer, and then those whose files it may show. It
 // may show several after an interrupted reload.
@@ -86,17 +86,20 @@ func writeTrees(layer string, roots ...swarm.Digest) error {
 	return writeRecord(filepath.Join(layer, treesFile), list)
 }
 
-// mountDirectories adds the container's directories to its mounts, which must otherwise be complete.
-func (r *Runtime) mountDirectories(b *blueprint) error {
+// mountDirectories adds the container's directories and checkouts to its mounts, which must otherwise be complete.
+func (r *Runtime) mountDirectories(ctx context.Context, b *blueprint, checkedOut []swarm.File) error {
 	first := len(b.mounts)
+	if err := r.mountCheckouts(ctx, b, checkedOut); err != nil {
+		return err
+	}
 	for _, dir := range b.Spec.Files {
-		if dir.Kind != swarm.FileDirectory {
+		if dir.Kind != swarm.FileDirectory || b.hasCheckout(dir) {
 			continue
 		}
 		layer, source := r.overlayOf(b.id, dir)
 		err := os.MkdirAll(layer, 0o700)
 		if err == nil {
-			err = writeTrees(layer, dir.Content, dir.Content)
+			err = errors.Join(writeTrees(layer, dir.Content, dir.Content), os.WriteFile(filepath.Join(layer, replaceableFile), nil, 0o600))
 		}
 		if err == nil {
 			err = mountScratchLayer(r.trees.Path(dir.Content), layer, source)

@@ -2,6 +2,7 @@ package runtime
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"syscall"
 	"time"
@@ -178,8 +179,8 @@ func (r *Runtime) finish(t *task, l *life, exit Exit) {
 	if err != nil && !errdefs.IsNotFound(err) && r.ctx.Err() == nil {
 		r.log.Warn("failed to stop shim", "task", t.id, "err", err)
 	}
-	if err := r.revertImageFiles(r.ctx, exit); err != nil && r.ctx.Err() == nil {
-		r.log.Warn("failed to restore the running image's files in a volume", "task", t.id, "err", err)
+	if err := errors.Join(r.revertImageFiles(r.ctx, exit), r.revertCheckouts(r.ctx, exit)); err != nil && r.ctx.Err() == nil {
+		r.log.Warn("failed to restore the running revision's files in a volume", "task", t.id, "err", err)
 	}
 	close(l.cleaned)
 }

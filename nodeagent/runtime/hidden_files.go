@@ -25,10 +25,10 @@ const (
 
 // hiddenFile is a file of a container's image or revision whose place in a written volume has other content.
 type hiddenFile struct {
-	Volume  string            `json:"volume"` // its directory
-	Name    string            `json:"name"`
-	Version unwritten.Version `json:"version,omitempty"` // in the volume, when the container started; empty if it is missing
-	InGit   bool              `json:"in_git,omitempty"`
+	Volume  string              `json:"volume"` // its directory
+	Name    string              `json:"name"`
+	Version unwritten.Version   `json:"version,omitempty"` // in the volume, when the container started; empty if it is missing
+	Which   swarm.HiddenVersion `json:"which,omitempty"`
 }
 
 func (p paths) hiddenFilesOf(id swarm.TaskID) (files []hiddenFile) {
@@ -101,12 +101,11 @@ func sameContent(a, b string) bool {
 func (v *volumeStore) HiddenFile(id swarm.TaskID) swarm.HiddenFile {
 	files := v.hiddenFilesOf(id)
 	at := slices.IndexFunc(files, func(f hiddenFile) bool {
-		current := unwritten.VersionOf(filepath.Join(f.Volume, dataDir, f.Name))
-		return current == f.Version || f.InGit && current != ""
+		return f.Which != swarm.HiddenImage || f.Version == unwritten.VersionOf(filepath.Join(f.Volume, dataDir, f.Name))
 	})
 	if at < 0 {
 		return swarm.HiddenFile{}
 	}
 	volume := relativeTo(filepath.Join(v.config.Dir, "volumes"), files[at].Volume)
-	return swarm.HiddenFile{Volume: swarm.VolumeID(volume), Name: files[at].Name, InGit: files[at].InGit}
+	return swarm.HiddenFile{Volume: swarm.VolumeID(volume), Name: files[at].Name, Which: files[at].Which}
 }

@@ -45,12 +45,20 @@ func (v *volumeStore) noteFirstWrite(string) {
 }
 
 // ExamineVolumes reports which of a container's implicit volumes are written, and watches the others.
-func (v *volumeStore) ExamineVolumes(ctx context.Context, id swarm.TaskID, implicit []swarm.Mount) (writes swarm.Writes, err error) {
-	if writes.Examined, err = v.convert(ctx, id, implicit); !writes.Examined {
+func (v *volumeStore) ExamineVolumes(ctx context.Context, id swarm.TaskID, implicit []swarm.Mount, files []swarm.File) (writes swarm.Writes, err error) {
+	own := slices.DeleteFunc(slices.Clone(implicit), func(m swarm.Mount) bool { return m.Repository })
+	if len(own) < len(implicit) {
+		if writes, err = v.examineCheckouts(v.namespaced(ctx), id, implicit, files); err != nil || len(own) == 0 {
+			writes.Examined = err == nil
+			return writes, err
+		}
+	}
+	if writes.Examined, err = v.convert(ctx, id, own); !writes.Examined {
 		return writes, err
 	}
 	for i, m := range implicit {
 		switch dir := v.implicitDir(m); {
+		case m.Repository:
 		case !pathExists(filepath.Join(dir, dataDir)): // not mounted, see mountableVolumes
 		case !unwritten.Is(dir):
 			writes.Written |= 1 << i

@@ -38,6 +38,10 @@ func (r *Runtime) Reload(ctx context.Context, id swarm.TaskID, files []swarm.Fil
 }
 
 func (r *Runtime) updateFiles(ctx context.Context, t *task, l *life, files []swarm.File, contents map[swarm.Digest][]byte) error {
+	files, err := r.reloadCheckouts(ctx, t, files, contents)
+	if err != nil {
+		return err
+	}
 	mountNS, err := l.openProc(ctx, "ns/mnt")
 	if err != nil {
 		return err

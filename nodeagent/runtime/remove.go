@@ -43,6 +43,9 @@ func (r *Runtime) clear(ctx context.Context, t *task) error {
 			return err
 		}
 	}
+	if err := r.releaseCheckouts(ctx, t.cid); err != nil {
+		return err
+	}
 	container, err := r.client.LoadContainer(ctx, t.cid)
 	if err != nil && !errdefs.IsNotFound(err) {
 		return fmt.Errorf("find container: %w", err)

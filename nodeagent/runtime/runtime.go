@@ -143,7 +143,7 @@ func Open(ctx context.Context, config Config) (_ *Runtime, err error) {
 	r.imageStore = newImageStore(r.paths, r.client, &r.mu)
 	r.work.Go(func() { r.runLayerGC(r.ctx) })
 	r.ensureReserve()
-	r.volumeStore = &volumeStore{paths: r.paths, client: r.client, log: r.log, pulled: r.imageStore, list: r.List}
+	r.volumeStore = &volumeStore{paths: r.paths, client: r.client, log: r.log, pulled: r.imageStore, list: r.List, trees: r.trees}
 	r.firstWrites, r.watcher = make(chan struct{}, 1), unwritten.NewWatcher(r.noteFirstWrite)
 	r.work.Go(func() { _ = r.watcher.Run(r.ctx) }) // it returns nil
 	if err := r.group(r.namespaced(ctx)); err != nil {

@@ -48,6 +48,8 @@ type blueprint struct {
 	noAccount bool // the image's /etc/passwd lacks the user
 
 	logOrigin logstore.Origin
+
+	checkouts []swarm.Mount // of paths of the repository
 }
 
 // spec is the OCI description of the container.

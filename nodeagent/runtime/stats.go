@@ -31,7 +31,7 @@ func (r *Runtime) Usage(ctx context.Context, ids []swarm.TaskID) ([]swarm.Usage,
 		}
 		usage.Task, usage.At = id, time.Now()
 		usage.Received, usage.Sent = traffic(int(l.task.Pid()))
-		usage.Empty, usage.Modified = r.emptyVolumes(containerID(id)), r.writtenFile(containerID(id))
+		usage.Empty = r.emptyVolumes(containerID(id))
 		all = append(all, usage)
 	}
 	return all, nil

@@ -144,6 +144,14 @@ func (v *volumeStore) StampVolume(want swarm.AssignedVolume) (disk swarm.VolumeC
 	return next.copy(want.ID), true, nil
 }
 
+// reportRank puts seeds last among set-aside copies, so that they do not push the copies of volumes out of a report.
+func reportRank(c swarm.AsideCopy) int {
+	if c.Reason == swarm.AsideSeed {
+		return 1
+	}
+	return 0
+}
+
 // ReportVolumes lists the volume directories on this node. If some cannot be read, it returns
 // a partial report and the error.
 func (v *volumeStore) ReportVolumes() (swarm.VolumeReport, error) {

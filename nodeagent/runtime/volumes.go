@@ -21,6 +21,7 @@ import (
 	"github.com/moby/locker"
 	"golang.org/x/sys/unix"
 
+	"github.com/gitswarm/gitswarm/nodeagent/internal/treestore"
 	"github.com/gitswarm/gitswarm/nodeagent/internal/unwritten"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -41,6 +42,9 @@ type volumeStore struct {
 
 	watcher     *unwritten.Watcher // of implicit volumes; nil in a simulation
 	firstWrites chan struct{}
+
+	trees        *treestore.Store // nil in a simulation
+	carryingOver atomic.Bool      // the private layers are due to be examined again
 
 	asideSizes sync.Map // asideSize by asideEntry.key
 
@@ -208,11 +212,15 @@ func (v *volumeStore) volumeFor(ctx context.Context, b *blueprint, im *image, m 
 		path := filepath.Join(v.dir(b.id), "volumes", strconv.Itoa(index), dataDir)
 		return path, v.createAnonymousVolume(ctx, im, m, path)
 	}
-	path, err := v.CreateVolume(swarm.NewVolumeID(b.ID.VolumeStack(b.Service), m.Source))
+	id := swarm.NewVolumeID(b.ID.VolumeStack(b.Service), m.Source)
+	path, err := v.CreateVolume(id)
 	if err != nil {
 		return "", err
 	}
 	defer v.lockVolume(path)()
+	if err := v.claimFormerCheckout(b, m, id); err != nil {
+		return "", environmentError("record the use of volume %s: %w", id, err)
+	}
 	_, err = unwritten.MarkIfLike(filepath.Dir(path), unwritten.Manifest{})
 	if err != nil { // as on a full disk; the volume then counts as written
 		v.log.Warn("failed to mark an empty volume as unwritten", "volume", m.Source, "err", err)

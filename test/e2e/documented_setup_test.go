@@ -237,7 +237,6 @@ var skippedCommands = []struct {
 	{prefix: "gitswarm volume restore staging/", reason: "needs a second stack with the same service"},
 	{prefix: "gitswarm volume restore staging --from", reason: "needs a second stack with the same service; covered by make test-data"},
 	{prefix: "gitswarm volume open shop/data", reason: "needs a terminal or a real database; covered by make test-data"},
-	{prefix: "gitswarm volume open STACK/SERVICE.written", reason: "needs files that a change has discarded"},
 	{prefix: "gitswarm volume abandon PATH", reason: "needs a host directory that was lost"},
 	{prefix: "gitswarm rollback database", reason: "needs a move between two stacks; covered by test/operations"},
 	{prefix: "gitswarm stop database", reason: "same as rollback database"},

@@ -3,7 +3,7 @@ package validate
 // differenceTexts explains each compose.Difference by its ID.
 var differenceTexts = map[string]string{
 	"git-files":             "a relative bind mount shows the commit's files, not the host's directory",
-	"git-writes":            "writes to files from git are private to the container, and lost when it is restarted or replaced",
+	"git-writes":            "a mount from git that is written to becomes a volume, and the host's directory stays as it is",
 	"build-modes":           "a build context has git's file modes and no empty directories",
 	"data-directories":      "a mounted directory without content in git becomes a volume",
 	"config-files":          "a config or secret is a read-only copy in memory, by default with mode 0444 and owned by root",

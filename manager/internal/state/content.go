@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/gitswarm/gitswarm/internal/util/codec"
+	"github.com/gitswarm/gitswarm/manager/internal/repovolume"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -23,7 +24,7 @@ func (s *Cluster) Content(ctx context.Context, digest swarm.Digest) (*swarm.Stac
 		return nil, nil
 	}
 	if stack, cached := s.contents.Get(digest); cached {
-		return stack, nil
+		return s.WithRepositoryVolumes(stack), nil
 	}
 	data, err := s.blobs.Get(ctx, digest)
 	if err != nil {
@@ -35,7 +36,16 @@ func (s *Cluster) Content(ctx context.Context, digest swarm.Digest) (*swarm.Stac
 	}
 	*stack = stack.WithImplicitVolumes()
 	s.contents.Add(digest, stack)
-	return stack, nil
+	return s.WithRepositoryVolumes(stack), nil
+}
+
+// WithRepositoryVolumes returns a stored revision with the volumes of the paths of the repository that have been
+// written to. Unlike the rest of a revision, they depend on the cluster's state.
+func (s *Cluster) WithRepositoryVolumes(stack *swarm.Stack) *swarm.Stack {
+	if !stack.MayWriteRepository() {
+		return stack
+	}
+	return repovolume.OfStored(s.Store.View(), stack).Added()
 }
 
 // Put encodes v and stores it as a blob. Stacks and specs are stored without their implicit volumes.
@@ -44,7 +54,7 @@ func (s *Cluster) Put(ctx context.Context, v any) (swarm.Digest, error) {
 	case *swarm.Stack:
 		v = value.WithoutImplicitVolumes()
 	case swarm.TaskSpec:
-		v = value.WithoutImplicitVolumes()
+		v = value.WithoutImplicitVolumes().WithRepositoryVolumes(nil)
 	}
 	data, err := codec.Encode(v)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/gitswarm/gitswarm/internal/kv"
+	"github.com/gitswarm/gitswarm/manager/internal/repovolume"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/reconciler"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -43,6 +44,7 @@ func (s *Cluster) ViewStack(ctx context.Context, view *store.View, name swarm.St
 	if stackView.Specs, err = s.supersededSpecs(ctx, stackView); err != nil {
 		return reconciler.View{}, false, fmt.Errorf("read stack %s: %w", name, err)
 	}
+	stackView.Latecomers = repovolume.Latecomers(view, healthy, replicas)
 	if record.Rebalance || Rebalances(healthy) || reconciler.MaySeparate(stackView) {
 		stackView.Load = s.Placer.Load()
 	}

@@ -47,6 +47,9 @@ type Part struct {
 	Running bool `json:"-"` // its container runs already, so the paths of its mounts must stay valid
 }
 
+// Nothing is the revision in which git has no files.
+var Nothing = Part{Subpath: ".", Content: "nothing"}
+
 // entry is a file or a symbolic link of git.
 type entry struct {
 	Name    []byte            `cbor:"1,keyasint"` // it need not be UTF-8
@@ -97,6 +100,18 @@ func (r *record) save(dir string) error {
 func HasGitFiles(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, recordFile))
 	return err == nil
+}
+
+// Has reports whether a part is the last that a checkout got at its subpath.
+func Has(dir string, part Part) bool {
+	r, err := load(dir)
+	return err == nil && r.Parts[part.Subpath] == part.Content
+}
+
+// IsContent reports whether a file has the content of a blob.
+func IsContent(path string, blob swarm.Digest) bool {
+	hash, err := hashOf(path)
+	return err == nil && "sha256:"+hash == string(blob)
 }
 
 // contains reports whether name is sub or below it.

@@ -85,9 +85,7 @@ func TestAnUpdateChangesOnlyWhatGitHasChanged(t *testing.T) {
 	if !reflect.DeepEqual(conflicts, Conflicts{}) {
 		t.Errorf("conflicts: %+v", conflicts)
 	}
-	if err := RemoveGitFiles(f.dir, ".", nil); err != nil {
-		t.Fatal(err)
-	}
+	f.update(Nothing)
 	f.has("dropped-edited=ours edited=ours upload=ours")
 }
 

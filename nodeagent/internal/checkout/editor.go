@@ -29,7 +29,8 @@ type editor struct {
 	mark        *unwritten.Manifest // nil if the checkout is written
 	mountPoints []string
 
-	parent *os.File // keeps the last result of path valid
+	touched []string // the paths in _data that have to be synced
+	parent  *os.File // keeps the last result of path valid
 }
 
 // edit runs a change, and then saves the record, also of a change that has failed halfway.
@@ -49,16 +50,38 @@ func edit(dir string, r *record, mountPoints []string, change func(*editor) erro
 		e.mark = mark
 		return change(e)
 	})
-	return errors.Join(err, syncFilesystem(dir), r.save(dir))
+	if len(e.touched) > 0 {
+		paths := []string{dir}
+		for _, name := range slices.Compact(slices.Sorted(slices.Values(e.touched))) {
+			paths = append(paths, filepath.Join(dir, dataDir, name))
+		}
+		err = errors.Join(err, syncAll(paths), unwritten.Sync(dir))
+	}
+	return errors.Join(err, r.save(dir))
 }
 
-func syncFilesystem(path string) error {
-	file, err := os.Open(path)
-	if err != nil {
-		return err
+// maxSingleSyncs is how many files are synced one by one. Syncing the file system is faster for more, but also
+// waits for what everything else has written.
+const maxSingleSyncs = 64
+
+// syncAll makes files and directories durable. It skips links, and what a container has just removed.
+func syncAll(paths []string) error {
+	for _, path := range paths {
+		if info, err := os.Lstat(path); err != nil || !info.IsDir() && !info.Mode().IsRegular() {
+			continue
+		}
+		file, err := os.OpenFile(path, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
+		if err != nil {
+			continue
+		}
+		if len(paths) > maxSingleSyncs {
+			return errors.Join(unix.Syncfs(int(file.Fd())), file.Close())
+		}
+		if err := errors.Join(file.Sync(), file.Close()); err != nil {
+			return err
+		}
 	}
-	defer file.Close()
-	return unix.Syncfs(int(file.Fd()))
+	return nil
 }
 
 // path returns a path to a name in _data that is valid until the next call, or "" if its directory is missing.
@@ -111,14 +134,12 @@ func (e *editor) stage(names []string, source func(name string) string) (staged 
 			return nil, err
 		}
 	}
-	if len(names) == 0 {
-		return nil, nil
-	}
-	return staged, syncFilesystem(e.staging)
+	return staged, syncAll(staged)
 }
 
 // put moves a file or a link into _data. It is atomic, except for a file that is mounted, which keeps its inode.
 func (e *editor) put(from, name string) error {
+	e.touched = append(e.touched, filepath.Dir(name))
 	if err := e.makeDirs(filepath.Dir(name)); err != nil {
 		return err
 	}
@@ -145,6 +166,7 @@ func (e *editor) overwrite(name string, source *os.File) error {
 	}
 	n, err := io.Copy(file, source)
 	err = errors.Join(err, file.Truncate(n), file.Chmod(info.Mode().Perm()), file.Close())
+	e.touched = append(e.touched, name)
 	return cmp.Or(err, e.root.Chtimes(name, time.Time{}, info.ModTime()))
 }
 
@@ -159,6 +181,7 @@ func (e *editor) makeDirs(dir string) error {
 	if err := e.root.Mkdir(dir, 0o700); err != nil {
 		return err
 	}
+	e.touched = append(e.touched, filepath.Dir(dir))
 	return e.root.Chmod(dir, 0o755)
 }
 
@@ -167,7 +190,7 @@ func (e *editor) remove(name string) {
 	if e.isMounted(name) || e.root.Remove(name) != nil {
 		return
 	}
-	if e.mark != nil {
+	if e.touched = append(e.touched, filepath.Dir(name)); e.mark != nil {
 		e.mark.Set(name, "")
 	}
 	for dir := filepath.Dir(name); dir != "." && e.removeDir(dir); {
@@ -192,7 +215,7 @@ func (e *editor) keep(source, key, name string) error {
 	if err := errors.Join(copyFile(source, temp), os.MkdirAll(filepath.Dir(kept), 0o700)); err != nil {
 		return err
 	}
-	return errors.Join(os.Rename(temp, kept), syncFilesystem(e.dir))
+	return errors.Join(os.Rename(temp, kept), syncAll([]string{kept, filepath.Dir(kept), filepath.Join(e.dir, replacedDir)}))
 }
 
 // copyFile copies a link, or a file with its owner, mode and modification time.

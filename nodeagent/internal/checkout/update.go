@@ -12,7 +12,6 @@ import (
 	"slices"
 
 	"github.com/gitswarm/gitswarm/nodeagent/internal/unwritten"
-	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // Conflicts are the files that both git and a container have changed.
@@ -147,13 +146,6 @@ func (e *editor) isText(name string) bool {
 	return err == nil && !bytes.Contains(head, []byte{0}) && !slices.Contains(databaseExtensions, filepath.Ext(name))
 }
 
-// RemoveGitFiles removes the files from git that no container has changed, when git no longer has any.
-func RemoveGitFiles(dir, subpath string, mountPoints []string) error {
-	const none swarm.Digest = "none"
-	_, err := Update(dir, Part{Subpath: subpath, Content: none}, mountPoints)
-	return err
-}
-
 // Merge adds to a volume the files that containers have written into another checkout.
 func Merge(from, into string) error {
 	r, err := load(from)
@@ -218,8 +210,27 @@ func (e *editor) add(origin, name, source string, earlier unwritten.Version) err
 			return err
 		}
 	}
+	if err := syncAll([]string{staged}); err != nil {
+		return err
+	}
 	defer os.Remove(staged) // it stays if the volume has got a link to the same file meanwhile
 	return e.put(staged, name)
+}
+
+// Withdraw removes the files that Add has added in the given versions, unless they have changed since.
+func Withdraw(dir string, files map[string]unwritten.Version) error {
+	r, err := load(dir)
+	if err != nil || len(files) == 0 {
+		return err
+	}
+	return edit(dir, r, nil, func(e *editor) error {
+		for name, version := range files {
+			if _, inGit := e.files[name]; !inGit && e.versionOf(name) == version {
+				e.remove(name)
+			}
+		}
+		return nil
+	})
 }
 
 // NoteBase records the revision of a single file that Add is about to supply in a changed form.

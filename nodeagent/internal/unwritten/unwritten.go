@@ -109,6 +109,15 @@ func AllowMountPoints(volumeDir string, names []string) error {
 	})
 }
 
+// Sync makes the content of a volume's mark durable, if it has one.
+func Sync(volumeDir string) error {
+	file, err := os.Open(filepath.Join(volumeDir, markFile))
+	if err != nil {
+		return ignoreRemoved(err)
+	}
+	return errors.Join(file.Sync(), file.Close())
+}
+
 // Unmark makes a volume count as written.
 func Unmark(volumeDir string) {
 	defer lock(volumeDir)()
