@@ -271,6 +271,12 @@ var problemScenarios = map[status.Code]problemScenario{
 		c.keepStandby(0)
 		c.task(0).Status.Stray = swarm.StrayData{Path: "/scratch"}
 	}),
+	"image-files-hidden": always(func(c *problemCluster) {
+		c.task(0).Status.Hidden = swarm.HiddenFile{Volume: "shop/data", Name: "site.css"}
+	}),
+	"git-file-conflict": always(func(c *problemCluster) {
+		c.task(0).Status.Hidden = swarm.HiddenFile{Volume: "shop/data", Name: "config.json", Which: swarm.HiddenWritten}
+	}),
 	"volume-faulty":      always(func(c *problemCluster) { c.Volumes[0].Fault = swarm.VolumeMissing }),
 	"volume-unavailable": always(func(c *problemCluster) { c.Volumes[0].Node = "removed" }),
 	"volume-misplaced":   always(func(c *problemCluster) { c.db().Constraints = []string{"node.hostname==w2"} }),

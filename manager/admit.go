@@ -83,6 +83,7 @@ func checks() []check {
 		each((*renderer).resolve),
 		each((*renderer).checkPolicy),
 		each((*renderer).addImplicitVolumes),
+		each((*renderer).addRepositoryVolumes),
 		(*renderer).resolveVolumes,
 		(*renderer).guardGenerated,
 		each((*renderer).storeContent),

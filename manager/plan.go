@@ -322,16 +322,11 @@ func (p *planner) stack(ctx context.Context, c *candidate, declared []swarm.Allo
 	if !found {
 		stackView = reconciler.View{Record: swarm.StackRecord{Name: c.found.Name}, Nodes: p.view.Nodes()}
 	}
-	running := stackView
 	stackView.Previous, stackView.Accepted, stackView.Record.Accepted = c.before, c.assumingSameMetadata(), c.head
 	stackView.LockHolders = lockHolders(p.view.Keyspace(c.found.Name), stackView.Accepted)
 	stackView.Record.Removing, stackView.Record.ScaleEnds = false, c.plannedScaleEnds(stackView)
 	plan.Plan, plan.Interrupted = reconciler.Diff(stackView), reconciler.Interrupted(stackView)
 	plan.Findings = slices.Concat(plan.Findings, c.backupStops(), c.newImplicitVolumes(), c.excludedDirectories(p.view))
-	for _, f := range p.discardedFiles(ctx, running, c.stack, plan.Plan) {
-		f.File, f.Line = c.place(f.Service, "volumes")
-		plan.Findings = append(slices.Clip(plan.Findings), f)
-	}
 	for _, f := range lowMemoryLimits(ctx, p.agents.history, stackView) {
 		f.File, f.Line = c.placeMemoryLimit(f)
 		plan.Findings = append(slices.Clip(plan.Findings), f)
@@ -397,7 +392,7 @@ func (p *planner) removals(ctx context.Context, discovered gitsync.Discovered, c
 		}
 		stackView.Record.Removing, stackView.Accepted = true, nil
 		plan := control.StackPlan{Name: record.Name, Plan: reconciler.Diff(stackView), Ports: status.PortChanges(stackView.Healthy, nil)}
-		plan.Findings = append(removalReasons(discovered, record.Path), p.discardedFiles(ctx, stackView, nil, plan.Plan)...)
+		plan.Findings = removalReasons(discovered, record.Path)
 		if p.view.Keyspace(record.Name).KeyCount() > 0 {
 			plan.Plan.Steps[0].Why += "; its keys in the key-value store are kept for 7 days"
 		}

@@ -266,7 +266,6 @@ func (w *worker) create(ctx context.Context) error {
 	defer cancel()
 	if again { // a container that ended with its machine is not started once more
 		w.agent.saveAnonymousVolumes(ctx, c)
-		w.setAsideWritten()
 		if err := w.agent.config.Runtime.Remove(ctx, w.id); err != nil {
 			return err
 		}
@@ -419,12 +418,6 @@ func (w *worker) lookForExit(ctx context.Context) error {
 }
 
 func (w *worker) remove(ctx context.Context) error {
-	w.mu.Lock()
-	endedWithNode := w.seen.Again
-	w.mu.Unlock()
-	if endedWithNode {
-		w.setAsideWritten()
-	}
 	ctx, cancel := whole(ctx)
 	defer cancel()
 	if err := w.agent.config.Runtime.Remove(ctx, w.id); err != nil {

@@ -203,7 +203,6 @@ func (w *worker) withFinalFiles(ctx context.Context, status swarm.TaskStatus) sw
 		return status
 	}
 	w.observeHostDirectories(ctx)
-	w.setAsideWritten()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	status.EmptyMounts, status.DataChange = w.seen.EmptyMounts, cmp.Or(w.seen.DataChange, status.DataChange)

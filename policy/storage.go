@@ -83,7 +83,7 @@ func StorageRisks(before, after *swarm.Stack, storage Storage) []swarm.Risk {
 			if unchanged := stays && shows(now, mount) && !covers(now, mount); !writesVolume || unchanged {
 				continue
 			}
-			if mount.Implicit != 0 && stays && carriesOver(old, now, mount) {
+			if (mount.Implicit != 0 || mount.Repository && mount.Subpath == "") && stays && carriesOver(old, now, mount) {
 				continue
 			}
 			if !stays && (kept(after, mount) || storage.Continued(mount)) {
@@ -107,7 +107,7 @@ func StorageRisks(before, after *swarm.Stack, storage Storage) []swarm.Risk {
 			why = append(why, risk)
 		}
 		if stays {
-			why = append(why, replaced(before.Name, old, now)...)
+			why = append(why, replaced(after, old, now)...)
 			why = append(why, storage.joined(after, old, now)...)
 		}
 		switch {
@@ -203,7 +203,7 @@ func (s Storage) becomesVolume(stack *swarm.Stack, dir, volume swarm.Mount) bool
 func Inherited(old, now swarm.Service) []swarm.Mount {
 	var mounts []swarm.Mount
 	for _, mount := range now.Task.Mounts {
-		if !mount.Named() || mount.ReadOnly || mount.NoCopy || mount.Subpath != "" && !mount.MakeSubpath {
+		if !mount.Named() || mount.Repository || mount.ReadOnly || mount.NoCopy || mount.Subpath != "" && !mount.MakeSubpath {
 			continue
 		}
 		cover := old.Task.CoverOf(mount.Target)
@@ -289,10 +289,11 @@ func (s Storage) instead(stack swarm.StackName, service swarm.Service, target st
 }
 
 // replaced says which folders of the repository, with content, become volumes.
-func replaced(stack swarm.StackName, old, now swarm.Service) []swarm.Risk {
+func replaced(after *swarm.Stack, old, now swarm.Service) []swarm.Risk {
+	stack := after.Name
 	var why []swarm.Risk
 	for _, mount := range now.Task.Mounts {
-		if !mount.Named() || shows(old, mount) {
+		if !mount.Named() || mount.Repository || shows(old, mount) || losesLastFile(after, old, mount) {
 			continue
 		}
 		held := slices.IndexFunc(old.Task.Files, func(f swarm.File) bool {
@@ -310,6 +311,14 @@ func replaced(stack swarm.StackName, old, now swarm.Service) []swarm.Risk {
 		}
 	}
 	return why
+}
+
+// losesLastFile reports whether a mounted directory has become a data directory, because git no longer has files in it.
+func losesLastFile(after *swarm.Stack, old swarm.Service, mount swarm.Mount) bool {
+	file := old.Task.CoverOf(mount.Target).File
+	return file != nil && file.Target == mount.Target && slices.ContainsFunc(after.Volumes, func(v swarm.Volume) bool {
+		return v.Name == mount.Source && v.Folder != "" && path.Base(path.Join(v.Folder, mount.Subpath)) == path.Base(file.Name)
+	})
 }
 
 // joined says which volumes a service gets that others write as well: what it has

@@ -24,6 +24,7 @@ const (
 	drained    = "node drained"
 	unfit      = "node no longer fits"
 	rebalanced = "rebalanced"
+	latecomer  = "its files from git have become a volume"
 )
 
 // unwelcome says why the task's node may not keep it, or "". A task of content
@@ -59,6 +60,9 @@ func (s *situation) misplaced(sv *service, t *task, node *swarm.Node) string {
 	}
 	contents := []*swarm.Service{sv.from, sv.to}
 	if s.rollout.Phase == swarm.PhaseHealthy || s.rollout.Phase == swarm.PhaseRolledBack {
+		if s.view.Latecomers[t.ID] {
+			return latecomer
+		}
 		contents = contents[:1]
 	}
 	known := false
@@ -168,7 +172,7 @@ func (s *comparison) mayGo(st *replica, t, keeper *task, first bool) bool {
 	case !t.healthy() && (t.unwelcome != "" || !first):
 		return true
 	}
-	return t.unwelcome != "" && s.stranded(st, t, keeper)
+	return t.unwelcome != "" && t.unwelcome != latecomer && s.stranded(st, t, keeper)
 }
 
 // stranded reports whether a task's successor finds no node, and the replica is tied to the task's own.
@@ -202,7 +206,9 @@ func (s *changes) moveOff(t, keeper *task) {
 		why = rebalanced
 	}
 	text := "left node " + string(t.Node) + ": " + why
-	if keeper.Node != "" {
+	if keeper.Node == t.Node {
+		text = "replaced: " + why
+	} else if keeper.Node != "" {
 		text = "moved from node " + string(t.Node) + " to " + string(keeper.Node) + ": " + why
 	}
 	t.Excused = why
@@ -248,7 +254,7 @@ func (st *replica) moving() bool {
 	for _, t := range slices.Backward(st.tasks) {
 		besides := last != nil && t.staying() && t.Spec == last.Spec && t.Generation == last.Generation
 		switch {
-		case t.unwelcome != "", t.Excused == drained, t.Excused == unfit, t.Excused == rebalanced, besides:
+		case t.unwelcome != "", t.Excused == drained, t.Excused == unfit, t.Excused == rebalanced, t.Excused == latecomer, besides:
 			return last != nil
 		case !t.Status.Healthy.IsZero() && !t.cancelled():
 			return false

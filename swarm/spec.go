@@ -177,6 +177,8 @@ type Mount struct {
 	WorkTree bool `cbor:"105,keyasint,omitempty" json:",omitempty"` // bind: Source belongs to the project that `gitswarm up` runs
 
 	Implicit Implicit `cbor:"400,keyasint,omitempty" json:",omitempty"` // volume: never set in a stored spec
+
+	Repository bool `cbor:"450,keyasint,omitempty" json:",omitempty"` // volume: it holds the File with the same Target; never set in a stored spec
 }
 
 // DockerAPI is the Source of a bind mount that shows what gitswarm's own containers may
@@ -210,7 +212,7 @@ type File struct {
 
 	Template bool `cbor:"8,keyasint,omitempty"` // Content has fields to fill in for each task, see FillFile
 
-	Writable bool `cbor:"9,keyasint,omitempty" json:",omitempty"` // directory: writes go to a layer that ends with the container
+	Writable bool `cbor:"9,keyasint,omitempty" json:",omitempty"` // of the repository: it becomes a volume when it is written
 }
 
 // Ulimit is a process limit.

@@ -19,6 +19,10 @@ type Stack struct {
 	Was      StackName `cbor:"5,keyasint,omitempty"`   // the stack's former name (x-gitswarm: {was: OLD})
 
 	Exposed []string `cbor:"255,keyasint,omitempty" json:",omitempty"` // stored variables used in keys that are not secret, sorted
+
+	// Dir is the stack's directory in the tree, if it has writable mounts of the repository. Their volumes are
+	// named after their paths from there. If it is empty, StackRecord.Path applies.
+	Dir string `cbor:"450,keyasint,omitempty" json:"-"`
 }
 
 // Service returns the service of that name.
@@ -315,4 +319,6 @@ type Volume struct {
 	ID  VolumeID `cbor:"103,keyasint,omitempty" json:",omitempty"` // set if it was created under another name; see VolumeName
 
 	Implicit bool `cbor:"400,keyasint,omitempty" json:",omitempty"` // see Stack.WithImplicitVolumes
+
+	Repository bool `cbor:"450,keyasint,omitempty" json:",omitempty"` // Folder is a path of the repository that has been written to; never stored
 }

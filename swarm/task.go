@@ -269,6 +269,8 @@ type TaskStatus struct {
 
 	Stray StrayData `cbor:"361,keyasint,omitzero" json:",omitzero"` // reported only with Startup.Protected
 
+	Hidden HiddenFile `cbor:"450,keyasint,omitzero" json:",omitzero"`
+
 	Writes Writes `cbor:"400,keyasint,omitzero" json:",omitzero"` // the only field that may change after the task has ended
 }
 

@@ -60,12 +60,3 @@ func Bit(spec *swarm.TaskSpec, target string) uint64 {
 	}
 	return 1 << at
 }
-
-// WrittenSuffix ends the name of a WrittenVolume.
-const WrittenSuffix = ".written"
-
-// WrittenVolume returns the name under which nodes set aside what a service's containers wrote into
-// mounted directories of the repository.
-func WrittenVolume(service swarm.ServiceID) swarm.VolumeID {
-	return swarm.NewVolumeID(service.Stack(), service.Name()+WrittenSuffix)
-}

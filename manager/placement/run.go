@@ -50,7 +50,7 @@ func (p *Placer) AssignRun(view *store.View, stackView reconciler.View, service 
 	if err != nil {
 		return err
 	}
-	task.Addresses = addresses
+	task.Addresses, task.Implicit = addresses, p.implicitVolumesAs(stackView, service, *task)
 	if !task.ForRestore() {
 		decide.Volumes = append(decide.Volumes, newVolumes(view, stackView, service, *task)...)
 	}

@@ -56,7 +56,7 @@ func newVolumes(view *store.View, stackView reconciler.View, service swarm.Servi
 	for _, id := range MountedVolumes(task.Service.Stack(), service) {
 		var slots swarm.SlotSet
 		existing := view.CopiesOf(id)
-		if isImplicit(task.Service.Stack(), service, id) && !slices.ContainsFunc(existing, func(v swarm.KeptVolume) bool { return v.Node == task.Node }) {
+		if isRecordedOnWrite(task.Service.Stack(), service, id) && !slices.ContainsFunc(existing, func(v swarm.KeptVolume) bool { return v.Node == task.Node }) {
 			continue // the store records it when it is written
 		}
 		if kept, _ := VolumesNamed(view, id); task.Run == nil && !task.Job && ownsVolume(stackView, id) && !isSoleSurvivor(stackView, task, kept) {

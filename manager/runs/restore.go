@@ -46,7 +46,10 @@ func RestoreSpec(id swarm.TaskID, service swarm.Service, r swarm.Restore, idle b
 	for i, mount := range spec.Mounts {
 		spec.Mounts[i].Implicit = 0
 		switch id := swarm.NewVolumeID(r.Service.Stack(), mount.Source); {
-		case mount.Kind != swarm.MountVolume || mount.Source == "":
+		case mount.Repository && id == r.Volume && !readsVolume:
+			spec.Mounts[i].Source, spec.Mounts[i].Repository = string(r.StagedVolume()), false
+			spec.Files = slices.DeleteFunc(slices.Clone(spec.Files), func(f swarm.File) bool { return f.Target == mount.Target })
+		case mount.Kind != swarm.MountVolume || mount.Source == "" || mount.Repository:
 		case id == r.Volume && !readsVolume:
 			spec.Mounts[i].Source = string(r.StagedVolume())
 		case hostdir.IsVolume(id):

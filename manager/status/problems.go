@@ -101,6 +101,7 @@ func (s Snapshot) problems(stacks []Stack) []Problem {
 		s.dataProblems(),
 		s.maskProblems(),
 		s.strayDataProblems(),
+		s.hiddenFileProblems(),
 		s.recoveryProblems(),
 		s.cronProblems(),
 		s.writerProblems(false),

@@ -499,6 +499,11 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.TaskStatus]("Writes"):     swarm.DefaultsLevel,
 		fieldOf[swarm.Volume]("Implicit"):       swarm.DefaultsLevel,
 
+		fieldOf[swarm.Mount]("Repository"):  swarm.DefaultsLevel,
+		fieldOf[swarm.Stack]("Dir"):         swarm.DefaultsLevel,
+		fieldOf[swarm.TaskStatus]("Hidden"): swarm.DefaultsLevel,
+		fieldOf[swarm.Volume]("Repository"): swarm.DefaultsLevel,
+
 		fieldOf[swarm.NodeDescription]("NetworkMounts"): swarm.DefaultsLevel,
 		fieldOf[swarm.Startup]("Required"):              swarm.DefaultsLevel,
 		fieldOf[hostdir.Claim]("Role"):                  swarm.DefaultsLevel,

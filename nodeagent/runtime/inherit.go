@@ -55,7 +55,7 @@ func (v *volumeStore) former(ctx context.Context, but swarm.TaskID, service swar
 		}
 		point := mountPointOf(mounted, target)
 		switch {
-		case point == "" || own[point] != "" || v.writtenOverlay(all[i].ID, point, target) != "":
+		case point == "" || own[point] != "" || v.writtenPath(all[i].ID, point, target) != "":
 			return &all[i], nil
 		case !again:
 			return nil, nil
@@ -250,7 +250,7 @@ func (v *volumeStore) copyLayer(ctx context.Context, former, next swarm.TaskID, 
 	defer os.RemoveAll(fresh)
 	wrote := len(nested) > 0
 	point := mountPointOf(mounted, target)
-	err = v.viewContainer(ctx, former, cmp.Or(own[point], v.writtenOverlay(former, point, target)), point, target, func(written, imageLayer string) (err error) {
+	err = v.viewContainer(ctx, former, cmp.Or(own[point], v.writtenPath(former, point, target)), point, target, func(written, imageLayer string) (err error) {
 		if !wrote {
 			if wrote, err = v.differs(ctx, imageLayer, target, written, mounted); err != nil || !wrote {
 				return err

@@ -16,7 +16,6 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/security/secretspec"
 	"github.com/gitswarm/gitswarm/internal/security/tmpfs"
-	"github.com/gitswarm/gitswarm/nodeagent/internal/unwritten"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -50,12 +49,8 @@ func (r *Runtime) prepareMounts(ctx context.Context, b *blueprint, im *image) ([
 		case swarm.MountTmpfs:
 			continue
 		case swarm.MountVolume:
-			isNew := m.Implicit != 0 && !pathExists(r.implicitDir(m))
 			if source = anonymous[m.Target]; source == "" {
 				source, err = r.volumeFor(ctx, b, im, m, i)
-			}
-			if err == nil && isNew {
-				err = unwritten.Mark(r.implicitDir(m))
 			}
 			if m.Source != "" {
 				volumes = append(volumes, string(swarm.NewVolumeID(b.ID.VolumeStack(b.Service), m.Source)))
@@ -239,7 +234,7 @@ func (b *blueprint) defaultHosts() []byte {
 // files puts the spec's secrets, configs and single files of the repository into memory of
 // the node, never on a disk. Secrets cannot be executed.
 func (r *Runtime) files(b *blueprint) ([]specs.Mount, error) {
-	files := slices.DeleteFunc(slices.Clone(b.Spec.Files), isDirectory)
+	files := slices.DeleteFunc(slices.Clone(b.Spec.Files), func(f swarm.File) bool { return isDirectory(f) || b.hasCheckout(f) })
 	if len(files) == 0 {
 		return nil, nil
 	}

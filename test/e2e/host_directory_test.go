@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 )
 
@@ -33,19 +32,10 @@ func TestFilesOutsideVolumesAreNotLostSilently(t *testing.T) {
 	}
 	run("status", "--wait", "--revision", commit(1), "--timeout", "2m")
 
-	next := t.TempDir()
-	must(t, os.WriteFile(filepath.Join(next, "compose.yaml"), fmt.Appendf(nil, "name: shop\nservices: {db: {image: %s/app:v1, volumes: ['%s:/data']}}\n", c.Registry, dir), 0o644))
-	if plan, _ := host.Run(t.Context(), "plan", next); !strings.Contains(plan, "replace") || strings.Contains(plan, "discards") {
-		t.Errorf("before anything is written, the plan is:\n%s", plan)
-	}
 	run("exec", "shop/db", "--", "/app", "write", "/site/upload", "picture")
-	c.untilPrints(host, `such as "upload"`, "plan", next)
+	c.untilPrints(host, "shop/site", "volume", "ls")
 	run("status", "--wait", "--revision", commit(2), "--timeout", "2m")
-	c.untilPrints(host, "aside", "volume", "inspect", "shop/db.written")
-	if kept, _ := filepath.Glob(filepath.Join(host.Dir, "data/volumes/.aside/shop/db.written/*/_data/site/*")); len(kept) != 1 || filepath.Base(kept[0]) != "upload" {
-		t.Errorf("the files %q were set aside, want only the upload", kept)
-	}
-	expect(t, "the opened copy", run("volume", "open", "shop/db.written", "--", "/app", "cat", "/copy/site/upload"), "picture")
+	expect(t, "the upload after a release", run("exec", "shop/db", "--", "/app", "cat", "/site/upload"), "picture")
 
 	must(t, host.Crash())
 	must(t, host.Boot())
@@ -54,6 +44,7 @@ func TestFilesOutsideVolumesAreNotLostSilently(t *testing.T) {
 	c.untilPrints(host, "volume abandon "+dir, "status")
 	mount("--bind", disk)
 	c.untilPrints(host, "orders", "exec", "shop/db", "--", "/app", "cat", "/data/rows")
+	expect(t, "the upload after a crash", run("exec", "shop/db", "--", "/app", "cat", "/site/upload"), "picture")
 
 	run("stop", "shop", "--wait")
 	must(t, os.RemoveAll(disk+"/db"))
