@@ -128,7 +128,8 @@ func (r *Runtime) reloadCheckouts(ctx context.Context, t *task, files []swarm.Fi
 // claimFormerCheckout makes a container remove git's files from a volume when it starts, if the volume was a
 // path of the repository. Git no longer has files there, or the container would not mount it by name.
 func (v *volumeStore) claimFormerCheckout(b *blueprint, m swarm.Mount, id swarm.VolumeID) error {
-	if !checkout.HasGitFiles(v.volumeDirOf(id)) || b.Spec.ForRestore() || m.Subpath != "" {
+	ownReplica := b.Spec.Once == nil && swarm.ServiceID(id).Stack() == b.ID.VolumeStack(b.Service)
+	if !ownReplica || m.Subpath != "" || !checkout.HasGitFiles(v.volumeDirOf(id)) {
 		return nil
 	}
 	claims, err := v.claimsOf(b.id)

@@ -154,7 +154,7 @@ func TestAMergeLosesNoWrittenFile(t *testing.T) {
 	volume := checkedOut(t, revision(t, ".", "echo 2 >code; echo 1 >config"))
 	other := checkedOut(t, revision(t, ".", "echo 1 >code; echo 1 >config"))
 	volume.run("echo older >both; touch -d 2021-01-01 both; echo a >a")
-	other.run("echo newer >both; mkdir d; echo b >d/b; echo ours >config")
+	other.run("echo newer >both; mkdir d; echo b >d/b; echo ours >config; touch code")
 	if err := Merge(other.dir, volume.dir); err != nil {
 		t.Fatal(err)
 	}
@@ -164,5 +164,15 @@ func TestAMergeLosesNoWrittenFile(t *testing.T) {
 	volume.has("a=a both=newer code=2 config=ours d/b=b")
 	if got := volume.run("cat ../replaced/*/both"); got != "older" {
 		t.Errorf("the older file has %q", got)
+	}
+}
+
+func TestOnlyOtherContentIsAWrite(t *testing.T) {
+	f := checkedOut(t, revision(t, ".", "echo 1 >touched; echo 1 >rewritten"))
+	if f.run("touch touched; echo 1 >rewritten"); !unwritten.Is(f.dir) {
+		t.Error("the same content counts as a write")
+	}
+	if f.run("echo 2 >rewritten"); unwritten.Is(f.dir) {
+		t.Error("other content of the same size does not count")
 	}
 }

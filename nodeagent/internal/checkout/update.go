@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"github.com/gitswarm/gitswarm/nodeagent/internal/unwritten"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // Conflicts are the files that both git and a container have changed.
@@ -128,7 +129,7 @@ func (e *editor) updateFile(name string, now entry, staged string, conflicts *Co
 	now.Version = e.versionOf(name)
 	e.files[name] = now
 	if e.mark != nil {
-		e.mark.Set(name, now.Version)
+		e.mark.Set(name, now.Version.WithHash(now.Hash))
 	}
 	return nil
 }
@@ -159,8 +160,11 @@ func Merge(from, into string) error {
 	}
 	written := map[string]string{}
 	for name, version := range found.Files {
-		if r.files[name].Version != version && (unwritten.Manifest{Sources: true}).Counts(name) {
-			written[name] = filepath.Join(data, name)
+		if r.files[name].Version == version || !(unwritten.Manifest{Sources: true}).Counts(name) {
+			continue
+		}
+		if path := filepath.Join(data, name); r.files[name].Hash == "" || !IsContent(path, swarm.Digest("sha256:"+r.files[name].Hash)) {
+			written[name] = path
 		}
 	}
 	return Add(into, filepath.Base(from), written, nil)

@@ -2,8 +2,11 @@ package unwritten
 
 import (
 	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"maps"
 	"os"
@@ -11,6 +14,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -50,6 +54,31 @@ func versionOf(path string) (Version, error) {
 		return Version(fmt.Sprintf("%d %d", info.Size(), info.ModTime().UnixNano())), nil
 	}
 	return "", nil
+}
+
+// WithHash returns a version that a file keeps for as long as its content has the given SHA-256, even if it is
+// touched or rewritten. The entrypoint of nginx, for example, touches its configuration.
+func (v Version) WithHash(hash string) Version { return v + hashSeparator + Version(hash) }
+
+const hashSeparator = " sha256:"
+
+// matches reports whether a file, whose version is now, still has the version v.
+func (v Version) matches(path string, now Version) bool {
+	plain, hash, hashed := strings.Cut(string(v), hashSeparator)
+	if v == now || plain == string(now) {
+		return true
+	}
+	if size, _, _ := strings.Cut(plain, " "); !hashed || !strings.HasPrefix(string(now), size+" ") {
+		return false
+	}
+	file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return false
+	}
+	defer file.Close()
+	sum := sha256.New()
+	_, err = io.Copy(sum, file)
+	return err == nil && hex.EncodeToString(sum.Sum(nil)) == hash
 }
 
 // IsEmptyFile reports whether the version is that of a file without content.
@@ -127,7 +156,7 @@ func (m Manifest) describes(dir string) bool {
 	}
 	err := m.walk(dir, func(name string, v Version) error {
 		switch want := m.Files[name]; {
-		case want == v:
+		case want.matches(filepath.Join(dir, name), v):
 			missing--
 		case want != mountPoint || !v.IsEmptyFile():
 			return errDiffers

@@ -3,7 +3,7 @@
 //
 // New, changed and deleted files and symbolic links count as writes. Owners, modes, directories, sockets,
 // FIFOs and pid files do not, because entrypoints and servers change those without storing anything. The
-// package compares sizes and modification times, and never reads a file's content.
+// package compares sizes and modification times, and reads a file only if its mark has a hash.
 package unwritten
 
 import (

@@ -153,3 +153,14 @@ func TestAChangeDoesNotCoverWhatAContainerWritesMeanwhile(t *testing.T) {
 		}
 	}
 }
+
+func TestTheWatcherReportsAFileThatStaysEmpty(t *testing.T) {
+	w, written := watching(t)
+	volume, data := filled(t)
+	w.Watch(volume)
+	settle(t, w, written)
+	shell(t, data, "touch installed")
+	if got := <-written; got != volume {
+		t.Errorf("reported %s, want %s", got, volume)
+	}
+}

@@ -23,6 +23,9 @@ const (
 	pollPauseFactor  = 200
 	minEventPause    = 5 * time.Millisecond
 	minPollPause     = 5 * time.Second
+
+	// probeGrace is how long a new file may stay empty. Entrypoints create and remove one to test their permissions.
+	probeGrace = time.Second
 )
 
 // Watcher reports the first write to each of some volumes. It does no work while nothing changes, except for
@@ -108,7 +111,7 @@ func (w *Watcher) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case event := <-events:
-			if event.Op == fsnotify.Chmod || isPIDFile(event.Name) || !w.noteEvent(event.Name) {
+			if event.Op == fsnotify.Chmod || isPIDFile(event.Name) || !w.noteEvent(event) {
 				continue
 			}
 		case <-overflows:
@@ -128,12 +131,16 @@ func (w *Watcher) Run(ctx context.Context) error {
 }
 
 // noteEvent schedules a check of the volume that contains a path, and reports whether that changed anything.
-func (w *Watcher) noteEvent(path string) bool {
+func (w *Watcher) noteEvent(event fsnotify.Event) bool {
+	var earliest time.Time
+	if event.Op == fsnotify.Create && VersionOf(event.Name).IsEmptyFile() {
+		earliest = time.Now().Add(probeGrace)
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for ; path != filepath.Dir(path); path = filepath.Dir(path) {
+	for path := event.Name; path != filepath.Dir(path); path = filepath.Dir(path) {
 		if v := w.volumes[path]; v != nil {
-			return v.schedule()
+			return v.schedule(earliest)
 		}
 	}
 	return false
@@ -143,16 +150,19 @@ func (w *Watcher) noteOverflow() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, v := range w.volumes {
-		v.schedule()
+		v.schedule(time.Time{})
 	}
 }
 
-func (v *watched) schedule() bool {
-	neverChecked, scheduled := v.notBefore.IsZero(), v.due.Equal(v.notBefore)
-	if neverChecked || scheduled {
+// schedule reports whether it has brought the next check forward.
+func (v *watched) schedule(earliest time.Time) bool {
+	if earliest.Before(v.notBefore) {
+		earliest = v.notBefore
+	}
+	if neverChecked := v.notBefore.IsZero(); neverChecked || !v.due.IsZero() && !v.due.After(earliest) {
 		return false
 	}
-	v.due = v.notBefore
+	v.due = earliest
 	return true
 }
 
