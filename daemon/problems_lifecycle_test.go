@@ -56,7 +56,7 @@ func TestAlertIsResolvedWhenItsSubjectGoesAway(t *testing.T) {
 		{"stack-down", stopStack, "shop"},
 		{"cron-failed", nil, "shop/tidy"},
 		{"backup-failed", nil, "shop/data"},
-		{"backup-overdue", func(c *problemCluster) { c.backUp(72 * time.Hour); c.db().Backup.Schedule = "" }, "shop/data"},
+		{"backup-overdue", func(c *problemCluster) { c.backUp(72 * time.Hour); c.db().Backup, c.db().BackupOptOut.All = nil, true }, "shop/data"},
 		{"floating-ip-down", nil, "192.0.2.10"},
 	} {
 		leader := newAlertingLeader()

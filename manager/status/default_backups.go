@@ -26,7 +26,7 @@ func (s Snapshot) defaultBackupNotes() (found []Problem) {
 			c := p.checkDefaultBackups()
 			switch {
 			case !c.failing():
-			case c.Event == swarm.NewsBackupAtRisk && c.action.command == addTarget.command:
+			case lacksBucket(c):
 				local = append(local, p.shown(p.id))
 			default:
 				note := Problem{Code: codeNoBackup, Stack: r.Name, Subject: p.shown(p.id), Text: c.Text, Action: c.action}
@@ -67,5 +67,11 @@ func (p *protected) checkDefaultBackups() DataCheck {
 		checks = append(checks, p.checkParts((*protected).checkSchedule))
 	}
 	checks = append(checks, p.checkParts((*protected).checkPlace))
-	return cmp.Or(slices.DeleteFunc(checks, func(c DataCheck) bool { return !c.failing() || p.Now.Before(c.NotBefore) })...)
+	mayResolve := func(c DataCheck) bool { return p.Now.Before(c.NotBefore) && !lacksBucket(c) }
+	return cmp.Or(slices.DeleteFunc(checks, func(c DataCheck) bool { return !c.failing() || mayResolve(c) })...)
+}
+
+// lacksBucket reports whether a check fails because the cluster has no other place for a backup.
+func lacksBucket(c DataCheck) bool {
+	return c.Event == swarm.NewsBackupAtRisk && c.action.command == addTarget.command
 }

@@ -113,7 +113,7 @@ func (set *backupSet) add(view *store.View, d stackData, s target) {
 	for _, service := range d.services {
 		id := swarm.NewServiceID(d.record.Name, service.Name)
 		runs := slices.ContainsFunc(view.Tasks(d.record.Name), func(task swarm.Task) bool { return task.Service == id && isReplica(task) })
-		if runs && slices.Contains(placement.MountedVolumes(d.record.Name, service), s.volume) && !slices.Contains(set.stops, id) {
+		if runs && service.Task.MountsVolume(d.record.Name, s.volume) && !slices.Contains(set.stops, id) {
 			set.stops = append(set.stops, id)
 		}
 	}

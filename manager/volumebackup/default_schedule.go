@@ -51,6 +51,11 @@ func (t *term) beginDefaultIfDue(ctx context.Context, s target, makers backupMak
 	}
 	canWait := now.Sub(wait.began) < maxPostponement
 	from, blocked := t.findSource(ctx, view, s, now, canWait)
+	if from.Node != volume.Node { // the attempt must count for this copy, or it would be repeated at once
+		if from = (swarm.Task{Node: volume.Node}); blocked == nil && !s.live {
+			blocked = fmt.Errorf("service %s does not run on %s, which has the volume", s.service, hostname(view, volume.Node))
+		}
+	}
 	if blocked == nil && s.live && !t.copiesLive(view, volume.Node) {
 		blocked = fmt.Errorf("node %s runs an older build; run `gitswarm cluster upgrade`", hostname(view, volume.Node))
 	}

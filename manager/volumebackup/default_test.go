@@ -218,3 +218,16 @@ func TestCommandWithoutScheduleRunsDaily(t *testing.T) {
 		c.want("scheduled backups", c.count(""), 2)
 	})
 }
+
+func TestBlockedDefaultBackupIsRecordedOnce(t *testing.T) {
+	withoutKeys(t, "mariadb:11", 4, func(c *cluster) {
+		c.reportVolume(liveStamp)
+		c.stopTasks()
+		c.startTask("n1", func(task *swarm.Task) { task.Status = swarm.TaskStatus{State: swarm.TaskStarting} })
+		c.advance(maxPostponement + time.Minute)
+		missed := c.lastBackup()
+		c.wantFailed(missed, "must be healthy")
+		c.advance(time.Hour)
+		c.want("last record", c.lastBackup().ID, missed.ID)
+	})
+}

@@ -63,7 +63,7 @@ func (t *term) addClients(ctx context.Context, job *restoreJob) error {
 func clientsIn(view *store.View, record swarm.StackRecord, stack *swarm.Stack, job *restoreJob) (names []string) {
 	services, own := stack.WithoutPreStart().Services, record.Name == job.Service.Stack()
 	mounts := func(s swarm.Service) bool {
-		return slices.Contains(placement.MountedVolumes(record.Name, s), job.Volume)
+		return s.Task.MountsVolume(record.Name, job.Volume)
 	}
 	migrates := func(s swarm.Service) bool { return migration.Defines(stack, s.Name) }
 	servers := dependenciesOf(services, job.Service.Name())

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -52,6 +51,6 @@ func (t *term) migrationsOf(ctx context.Context, job *restoreJob) (migrations []
 		migrations = append(migrations, *step)
 	}
 	return slices.DeleteFunc(migrations, func(s swarm.Service) bool {
-		return !slices.Contains(placement.MountedVolumes(record.Name, s), job.Volume)
+		return !s.Task.MountsVolume(record.Name, job.Volume)
 	}), err
 }

@@ -303,15 +303,19 @@ func (t *term) mountingServices(ctx context.Context, view *store.View, name swar
 	if stack == nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(slices.Clone(stack.WithoutPreStart().Services), func(s swarm.Service) bool {
-		return !slices.Contains(placement.MountedVolumes(name, s), volume)
-	}), nil
+	var users []swarm.Service
+	for _, s := range stack.WithoutPreStart().Services {
+		if s.Task.MountsVolume(name, volume) {
+			users = append(users, s.ReplicaWith(name, volume))
+		}
+	}
+	return users, nil
 }
 
 // mountingRevision returns the content that a stack should run. If that does not mount the volume, it
 // returns that of a waiting rollout, which may need the volume's data before it can begin.
 func (t *term) mountingRevision(ctx context.Context, record swarm.StackRecord, volume swarm.VolumeID) (*swarm.Stack, error) {
-	mounts := func(s swarm.Service) bool { return slices.Contains(placement.MountedVolumes(record.Name, s), volume) }
+	mounts := func(s swarm.Service) bool { return s.Task.MountsVolume(record.Name, volume) }
 	stack, err := t.contents(ctx, status.Target(record).Content)
 	if stack == nil || record.Rollout.Phase != swarm.PhaseWaiting || slices.ContainsFunc(stack.Services, mounts) {
 		return stack, err

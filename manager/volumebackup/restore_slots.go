@@ -44,7 +44,11 @@ func (t *term) layoutOf(ctx context.Context, view *store.View, id swarm.VolumeID
 	l.services, err = t.mountingServices(ctx, view, l.stack, id)
 	record, _ := view.Stack(l.stack)
 	for _, service := range l.services {
-		if !service.Mode.PerNode() {
+		switch _, slot := id.SplitSlot(); {
+		case service.Mode.PerNode():
+		case mountOf(l.stack, service, id).Implicit != 0: // each replica has a volume of its own
+			l.wanted = swarm.NewSlotSet(slot)
+		default:
 			l.wanted = l.wanted.With(volumeslots.Wanted(record, service, view.Tasks(l.stack)).List()...)
 		}
 	}

@@ -41,6 +41,11 @@ func (t *term) stackDataOf(ctx context.Context, view *store.View, name swarm.Sta
 		for _, m := range service.Task.Mounts {
 			d.addMount(view, service, m)
 		}
+		for _, id := range placement.MountedByReplicas(d.record, service) {
+			if _, slot := id.SplitSlot(); slot > 1 && !slices.Contains(placement.MountedVolumes(name, service), id) && hasRecord(view, id) {
+				d.volumes = append(d.volumes, id)
+			}
+		}
 	}
 	slices.Sort(d.volumes)
 	d.volumes = slices.DeleteFunc(slices.Compact(d.volumes), func(id swarm.VolumeID) bool { return d.skips(view.VolumeName(id).Shown()) })
@@ -108,7 +113,7 @@ func (t *term) targetWithoutPolicy(ctx context.Context, view *store.View, volume
 	if err != nil || len(users) == 0 {
 		return target{}, cmp.Or(err, errors.New("no service mounts it as a node-local volume; see `gitswarm volume ls` and `gitswarm status`"))
 	}
-	service := backuppolicy.MainUser(stack, users, volume).ReplicaWith(stack, volume)
+	service := *backuppolicy.MainUser(stack, users, volume)
 	service.Backup = &swarm.BackupPolicy{Volume: mountOf(stack, service, volume).Source, Type: backuppolicy.DumpType(stack, &service, volume)}
 	return target{
 		volume: volume, service: swarm.NewServiceID(stack, service.Name), policy: dbdump.Resolve(*service.Backup), spec: service,

@@ -29,15 +29,15 @@ var copyRecordReaders = map[string][]string{
 		"manager/volumebackup/node_import.go", "manager/volumebackup/undo.go",
 	},
 	"run backups and drills, or wait for them": in("manager/volumebackup/", "backup.go", "backup_set.go", "budget.go", "cancel.go", "drill.go", "drill_result.go",
-		"schedule.go", "source.go", "volumebackup.go", "write.go",
+		"default_schedule.go", "schedule.go", "source.go", "volumebackup.go", "window.go", "write.go",
 	),
 	"upload, relocate and delete backups": in("manager/volumebackup/", "identity.go", "loss.go", "offsite.go", "offsite_upkeep.go", "policy.go",
-		"offsite_copy.go", "relocate.go", "remove.go", "retention.go", "storage.go",
+		"default_space.go", "encryption.go", "offsite_copy.go", "relocate.go", "remove.go", "retention.go", "storage.go",
 	),
 	"keep standby copies up to date": in("manager/internal/standby/", "groups.go", "simulate.go", "sweep.go", "sync.go", "usage.go"),
 	"judge how backups and syncs are going, including attempts that left no copy": {
 		"manager/status/data_checks_backup.go", "manager/status/data_checks_standby.go", "manager/status/protection.go",
-		"manager/internal/imageupdate/versions/backup.go", "manager/volumes/sync.go", "manager/api/backups.go",
+		"manager/internal/recoverypoint/step.go", "manager/volumes/sync.go", "manager/api/backups.go",
 	},
 	"show the records as they are, in released responses": in("manager/status/", "aside.go", "backups.go", "volumes.go"),
 	"ask only which volumes have records": {

@@ -64,7 +64,7 @@ func TestRejectsInvalidBackupPolicy(t *testing.T) {
 		"writes to several volumes":      {map[string]any{"command": "x"}, []swarm.Mount{data, more}},
 		`volume the service does not`:    {map[string]any{"command": "x", "volume": "other"}, []swarm.Mount{data}},
 		"schedule schedule \"at night\"": {map[string]any{"command": "x", "schedule": "at night"}, []swarm.Mount{data}},
-		"time_zone requires a schedule":  {map[string]any{"command": "x", "time_zone": "UTC"}, []swarm.Mount{data}},
+		"Mars/Olympus":                   {map[string]any{"command": "x", "time_zone": "Mars/Olympus"}, []swarm.Mount{data}},
 		`keep "0"`:                       {map[string]any{"command": "x", "keep": 0}, []swarm.Mount{data}},
 		"command is not run by a shell":  {map[string]any{"command": "dump | gzip"}, []swarm.Mount{data}},
 		"command must be a string":       {map[string]any{"command": map[string]any{}}, []swarm.Mount{data}},
