@@ -310,6 +310,7 @@ var problemScenarios = map[status.Code]problemScenario{
 	"standby-stale":   {func(c *problemCluster) { c.keepStandby(time.Hour) }, freshStandby},
 	"backup-failed":   {func(c *problemCluster) { c.backUp(time.Minute).Problem = "exited 1" }, freshBackup},
 	"backup-overdue":  {func(c *problemCluster) { c.backUp(72 * time.Hour) }, freshBackup},
+	"no-backup":       {func(c *problemCluster) { c.backUp(time.Minute).Problem = "too large"; c.db().Backup = nil }, freshBackup},
 	"backup-at-risk":  {func(c *problemCluster) { c.backUp(time.Minute).Node = "w1" }, freshBackup},
 	"drill-failed":    {drillWith("no such table"), drillWith("")},
 	"mask-failed":     {maskWith("line 3 failed"), maskWith("")},
