@@ -209,7 +209,7 @@ func (m *Controller) dropWindow(ctx context.Context, client *offsite.Target, w c
 func (m *Controller) removeWindow(ctx context.Context, w continuous.Window, by string) error {
 	switch {
 	case w.Target == "":
-		return errors.New("it has no data yet; to end continuous backups, remove continuous: from x-gitswarm.backup")
+		return errors.New("it has no data yet; to end continuous backups, set continuous: false in x-gitswarm.backup")
 	case windowInUse(m.Store.View(), w):
 		return errors.New("in use; wait for the restore or drill to finish")
 	}

@@ -42,9 +42,8 @@ const (
 	errOtherServer = gapError("the server has another system identifier, version or timeline than before")
 	errOtherLog    = gapError("the server's log differs from the uploaded one, as it does after a return to older files")
 	errLogDeleted  = gapError("the newest part of the uploaded log is missing from the backup target")
-	errSlotLost    = gapError("the server has discarded log that was not uploaded yet: " +
-		"replication slot " + continuous.Slot + " was dropped, or fell behind by more than a quarter of the " +
-		"free disk space or max_slot_wal_keep_size")
+	errSlotLost    = gapError("replication slot " + continuous.Slot + " was dropped, or fell behind by more than a quarter of " +
+		"the free disk space or max_slot_wal_keep_size, so the server has discarded log that was not uploaded yet")
 )
 
 // logUpload is the state of one call of Log.
