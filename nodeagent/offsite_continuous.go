@@ -13,6 +13,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/continuous"
 	"github.com/gitswarm/gitswarm/internal/continuous/upload"
 	"github.com/gitswarm/gitswarm/internal/wire"
+	"github.com/gitswarm/gitswarm/nodeagent/internal/backupslot"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -34,6 +35,33 @@ func (c *offsiteCall) uploadContinuous(ctx context.Context) error {
 	}
 	c.response = swarm.OffsiteResponse{Size: base.Size, Digest: base.Digest, Stored: stored}
 	return c.sendLine(base)
+}
+
+// releaseBackupSlot lets PostgreSQL start with settings such as wal_level=minimal, which it refuses to do while it
+// has the slot of continuous backups.
+func (w *worker) releaseBackupSlot(ctx context.Context) {
+	w.mu.Lock()
+	spec, hasData := w.spec, len(w.task.Startup.DataDirs) > 0
+	w.mu.Unlock()
+	if spec == nil || !hasData {
+		return
+	}
+	mounts, _ := w.agent.runtime.WritableMounts(ctx, w.id) // without a container, the start fails too
+	settings := func() backupslot.Settings {
+		s := backupslot.Settings{Command: slices.Concat(spec.Entrypoint, spec.Command)}
+		for _, file := range spec.Files {
+			if data, ok := w.agent.keep.blob(file.Content); ok && strings.HasSuffix(file.Target, ".conf") {
+				s.Files = append(s.Files, string(data))
+			}
+		}
+		return s
+	}
+	for _, dir := range mounts {
+		if released, err := backupslot.Release(dir, settings); released {
+			w.agent.log.Info("removed the replication slot of continuous backups, which the server's settings forbid",
+				"task", w.id, "err", err)
+		}
+	}
 }
 
 // sendLine writes a line of JSON to the call's output, in one frame.
