@@ -300,6 +300,7 @@ func (w *worker) start(ctx context.Context) error {
 	}
 	defer release()
 
+	w.releaseBackupSlot(ctx)
 	first := w.openFirstStart(ctx, firststart.Begin)
 	defer w.watchFirstStart(first)
 	pid, err := w.agent.config.Runtime.Start(ctx, w.id)

@@ -90,7 +90,10 @@ func (p *protected) checks() []DataCheck {
 		add(CheckDrill, p.checkPolicies(p.checkDrill))
 	}
 	if at := slices.IndexFunc(p.backedUpBy, isContinuous); p.wantsContinuous() {
-		_, works := p.lastWindow(func(w continuous.Window) bool { return w.Ending == continuous.Open && len(w.Bases) > 0 })
+		_, works := p.lastWindow(func(w continuous.Window) bool {
+			hasSlot := w.Server != continuous.Server{}
+			return w.Ending == continuous.Open && (hasSlot || len(w.Bases) > 0)
+		})
 		if works || !p.optionalLog { // a default lapses if the server no longer supports it
 			add(CheckContinuous, p.checkContinuous(p.backedUpBy[at]))
 		} else {

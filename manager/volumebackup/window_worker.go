@@ -170,7 +170,7 @@ func (r *windowRun) keepUploading(ctx context.Context, view *store.View, s targe
 	case !healthy:
 		r.fail(fmt.Errorf("service %s has no healthy replica; see `gitswarm ps %[1]s`", s.service), startGrace)
 	case r.window.Stamp.UID == "":
-		r.fail(errors.New("the volume is not stored on its node; use a volume without driver options, or remove continuous:"), problemGrace)
+		r.fail(errors.New("the volume is not stored on its node; use a volume without driver options, or set continuous: false"), problemGrace)
 	case !r.Store.Now().Before(r.retryAt):
 		r.upload = r.startUpload(ctx, r.window, s, r.source)
 	}
