@@ -56,7 +56,10 @@ func hasSidecars(stack *swarm.Stack) bool {
 func awaitExamination(w *scheduler.Wanted, stackView reconciler.View, task swarm.Task, mount swarm.Mount) {
 	last := lastStarted(stackView.Tasks, task)
 	node := nodeIn(stackView.Nodes, last.Node)
-	if former, known := ServiceOf(stackView, last); node.ID == "" || last.Status.Writes.Examined || known && len(former.Task.ImplicitVolumes()) == 0 {
+	former, known := ServiceOf(stackView, last)
+	hadNone := known && len(former.Task.ImplicitVolumes()) == 0
+	lost := node.ID == "" || node.State == swarm.NodeDown && node.AwaitsVolumeReport() // the latter with its site
+	if last.Status.Writes.Examined || hadNone || lost {
 		return
 	}
 	w.Constraints = append(slices.Clone(w.Constraints), "node.id=="+string(node.ID))

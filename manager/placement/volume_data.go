@@ -59,6 +59,9 @@ func pinToData(w *scheduler.Wanted, view *store.View, stackView reconciler.View,
 		w.Blocked = "volume " + name.Shown() + " waits for its data"
 	default:
 		reason := awaitedData(list, state, name, w.Slot)
+		if _, deployed := stackView.Healthy.Service(service.Name); deployed && isRecordedOnWrite(stackView.Record.Name, service, id) {
+			reason = awaitedRestore(list.Awaiting(w.Slot, state), name) // a restored state would know of a write, so no node is awaited
+		}
 		w.Blocked = cmp.Or(w.Blocked, reason)
 		return reason != ""
 	}
