@@ -246,8 +246,8 @@ func (r *renderer) remainingOwners(ctx context.Context, p *proposal, removed *sw
 	return owners, nil
 }
 
-// abandonedData returns a removed stack's own volumes that its services mount, and its databases' other
-// storage. It leaves out the volumes that another stack takes over, or has taken back.
+// abandonedData returns a removed stack's own volumes that its services mount, its databases' other
+// storage, and the external volumes that only it uses. It leaves out the volumes that another stack takes over, or has taken back.
 func (r *renderer) abandonedData(ctx context.Context, p *proposal, stack *swarm.Stack) (names []string, _ error) {
 	owners, err := r.remainingOwners(ctx, p, stack)
 	if err != nil {
@@ -263,6 +263,12 @@ func (r *renderer) abandonedData(ctx context.Context, p *proposal, stack *swarm.
 			return ownership.Owns(owner, id) && (ownership.Owns(stack, id) || slices.ContainsFunc(guard.WritersOf(owner), continues))
 		})
 	}
+	lastUser := func(id swarm.VolumeID) bool { // of an external volume with data
+		isOthers := func(ref ownership.Reference) bool { return ref.Stack != stack.Name }
+		mounts := func(owner *swarm.Stack) bool { return guard.Writes(owner, string(id)) }
+		shared := slices.ContainsFunc(owners, mounts) || slices.ContainsFunc(r.state.References(ctx, p.view).To(id), isOthers)
+		return !shared && r.holdsData(p.view, id, false) != ""
+	}
 	for _, service := range stack.Services {
 		for _, mount := range service.Task.Mounts {
 			switch id := swarm.NewVolumeID(stack.Name, mount.Source); {
@@ -275,7 +281,7 @@ func (r *renderer) abandonedData(ctx context.Context, p *proposal, stack *swarm.
 				for _, v := range writtenVolumes(p.view, stack.Name, mount) {
 					names = append(names, p.view.VolumeName(v.ID).Shown())
 				}
-			case p.view.VolumeOwner(id) == stack.Name || slices.Contains(service.DataPaths(), mount.Target):
+			case p.view.VolumeOwner(id) == stack.Name || slices.Contains(service.DataPaths(), mount.Target), !mount.ReadOnly && lastUser(id):
 				names = append(names, p.view.VolumeName(id).Shown())
 			}
 		}
