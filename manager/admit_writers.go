@@ -29,7 +29,7 @@ func (r *renderer) guardWriters(ctx context.Context, p *proposal) (err error) {
 				}
 				c.noteWriters(risks, refusal)
 				if refusal != nil { // the stacks that keep its rival from leaving must not wait for it in turn
-					c.problem.InUse = slices.ContainsFunc(p.keptStacks, func(k keptStack) bool { return k.record.Name == refusal.Rival })
+					c.problem.InUse = refusal.Follows || slices.ContainsFunc(p.keptStacks, func(k keptStack) bool { return k.record.Name == refusal.Rival })
 				}
 			}
 		}

@@ -119,3 +119,29 @@ func TestDatabaseOnAShareHasOneServerInTheCluster(t *testing.T) {
 	})
 	s.until("it runs on the other worker", func(v *store.View) bool { on := replicas(v, "shop"); return total(on) == 1 && on[lost] == 0 })
 }
+
+func TestDatabaseOnAShareIsRenamedAndMovedWithoutASecondServer(t *testing.T) {
+	s := siteWithPostgres(t)
+	s.push(map[string]string{"shop/compose.yaml": postgresStack("db: " + pgShare)})
+	s.healthy("shop")
+	change := func(files map[string]string, to swarm.ServiceID) {
+		s.pushEvenIfItAsks(files)
+		s.until(string(to)+" serves", func(v *store.View) bool {
+			var servers []swarm.Task
+			for _, task := range append(v.Tasks("shop"), v.Tasks("data")...) {
+				if task.Status.State.Live() && task.Desired >= swarm.DesiredRun {
+					servers = append(servers, task)
+				}
+			}
+			if len(servers) > 1 {
+				t.Fatalf("%s and %s may both run", servers[0].ID, servers[1].ID)
+			}
+			return len(servers) == 1 && servers[0].Service == to && servers[0].Status.State == swarm.TaskHealthy
+		})
+	}
+	change(map[string]string{"shop/compose.yaml": postgresStack("postgres: " + pgShare)}, "shop/postgres")
+	s.healthy("shop")
+	change(map[string]string{
+		"shop/compose.yaml": postgresStack("idle: command: [sleep, 1d] | replicas: 0"), "data/compose.yaml": postgresStack("db: " + pgShare),
+	}, "data/db")
+}

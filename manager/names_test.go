@@ -85,7 +85,7 @@ func TestNewNameDoesNotRebindExistingUsers(t *testing.T) {
 	s := newSite(t)
 	s.image("1")
 	must(t, s.manager.CreateNetwork(t.Context(), swarm.Network{Name: "proxy"}, "ana"))
-	s.push(map[string]string{"app/compose.yaml": web("1", on("proxy", "")), "player/compose.yaml": web("1", usesMedia)})
+	s.push(map[string]string{"app/compose.yaml": web("1", on("proxy", "")), "player/compose.yaml": web("1", strings.Replace(usesMedia, "external: true", "", 1))})
 	s.healthy("app")
 	before := s.healthy("player")
 	s.push(map[string]string{"traefik/compose.yaml": web("1", ownsProxy), "films/compose.yaml": web("1", ownsMedia)})

@@ -270,6 +270,7 @@ func TestServiceWithAStandbyCannotBeScaledUp(t *testing.T) {
 
 func TestVolumeOfARemovedReplicaCanBeRemoved(t *testing.T) {
 	s, _ := siteWithDisks(t, "")
+	s.pushPolicy("quorum: true") // each replica has its own copy
 	must(t, s.manager.Scale(t.Context(), "shop", map[string]int{"db": 2}, "ana"))
 	var second swarm.NodeID
 	s.until("a second node has the volume", func(v *store.View) bool {

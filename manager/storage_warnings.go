@@ -26,7 +26,8 @@ func (c *candidate) warnOfSplitData(view *store.View) {
 	apart := func(a, b *swarm.Service) bool {
 		fitsBoth := func(node swarm.Node) bool { return a.Fits(&node) && b.Fits(&node) }
 		excluded := !slices.Equal(a.Constraints, b.Constraints) && !slices.ContainsFunc(view.Nodes(), fitsBoth)
-		return excluded || status.RunApart(view.Tasks(c.found.Name), a.Name, b.Name)
+		scatters := max(a.Replicas, b.Replicas) > 1 && !a.WritesFolders() && !b.WritesFolders() // as for a directory in /tmp
+		return excluded || scatters && len(view.Nodes()) > 1 || status.RunApart(view.Tasks(c.found.Name), a.Name, b.Name)
 	}
 	for _, finding := range status.SharedPathWarnings(c.stack.WithoutPreStart(), apart) {
 		warn(finding.Service, "volumes", finding.Text)

@@ -59,12 +59,12 @@ func TestSharedHostPathColocatesOrWarns(t *testing.T) {
 		"away/compose.yaml": stackOfServices("", "a: volumes: ['/srv/x:/u'] | placement: {constraints: [node.hostname==w1]}", "b: volumes: ['/srv/x:/u'] | placement: {constraints: [node.hostname==w2]}"),
 		"none/compose.yaml": stackOfServices("", "a: volumes: ['/srv/up:/u']", "b: volumes: ['/srv/up2:/u'] | replicas: 3"),
 	})
-	for stack, warned := range map[swarm.StackName]bool{"near": false, "many": false, "temp": false, "away": true, "none": false} {
+	for stack, warned := range map[swarm.StackName]bool{"near": false, "many": false, "temp": true, "away": true, "none": false} {
 		if s.healthy(stack); s.hasWarning(stack, "share the host path") != warned {
 			t.Errorf("%s has warnings %+v", stack, s.record(stack).Warnings)
 		}
 	}
-	for _, stack := range []swarm.StackName{"near", "many", "temp"} {
+	for _, stack := range []swarm.StackName{"near", "many"} {
 		if on := replicas(s.config.Store.View(), stack); len(on) != 1 {
 			t.Errorf("%s runs on %v, want one node", stack, on)
 		}

@@ -90,6 +90,9 @@ func (s *judgement) hasMadeWay(former *replica) bool {
 // writeSameData compares by volume IDs, because a stack can also mount its own volume as an external one.
 func (s *situation) writeSameData(a, b *swarm.Service) bool {
 	stack := s.view.Record.Name
+	if _, sameDatabase := dbserver.Common(dbserver.FilesOf(stack, a), dbserver.FilesOf(stack, b)); sameDatabase { // also on a share
+		return true
+	}
 	return slices.ContainsFunc(a.Task.Mounts, func(m swarm.Mount) bool {
 		data := m.WrittenData(stack)
 		return data != "" && slices.ContainsFunc(b.Task.Mounts, func(other swarm.Mount) bool { return other.WrittenData(stack) == data })

@@ -44,11 +44,10 @@ func (c *conversion) implyQuorums(stack *swarm.Stack) {
 		first, _ := stack.Service(names[0])
 		excludes := func(name string) bool {
 			s, _ := stack.Service(name)
-			own, _ := c.model.Services[name].Extensions["x-gitswarm"].(map[string]any)
 			single := s.Backup != nil && s.Backup.Continuous > 0
 			overlaps := s.Canary.Weight > 0 || s.OrderOf(s.Update) == swarm.StartFirst && s.Replicas == 1
 			tied := s.Task.Beside() != "" && (slices.Contains(names, s.Task.Beside()) || name != first.Name && s.Task.Beside() == first.Task.Beside())
-			return own["quorum"] != nil || single || overlaps || tied || stack.Awaits(name) || s.RollbackGroup != first.RollbackGroup
+			return c.quorumValue(name) != nil || single || overlaps || tied || stack.Awaits(name) || s.RollbackGroup != first.RollbackGroup
 		}
 		if slices.ContainsFunc(names, excludes) {
 			continue
@@ -61,10 +60,16 @@ func (c *conversion) implyQuorums(stack *swarm.Stack) {
 	}
 }
 
+// quorumValue returns a service's x-gitswarm.quorum, or nil.
+func (c *conversion) quorumValue(service string) any {
+	own, _ := c.model.Services[service].Extensions["x-gitswarm"].(map[string]any)
+	return own["quorum"]
+}
+
 func (c *conversion) quorum(stack *swarm.Stack, service *swarm.Service) {
-	own, _ := c.model.Services[service.Name].Extensions["x-gitswarm"].(map[string]any)
-	switch name := scalar(own["quorum"]); {
-	case own["quorum"] == nil || own["quorum"] == "" || boolean.IsFalse(name):
+	value := c.quorumValue(service.Name)
+	switch name := scalar(value); {
+	case value == nil || value == "" || boolean.IsFalse(name):
 	case !quorumName.MatchString(name):
 		c.refuseKey(service.Name, quorumKey, "must be true, or a group name of at most 63 letters, digits, dots, hyphens and underscores")
 	case strings.Trim(name, "0123456789") == "" && !boolean.IsTrue(name):
@@ -87,7 +92,7 @@ func (c *conversion) checkMember(service *swarm.Service) {
 		c.refuseKey(service.Name, "x-gitswarm.canary", "a member of a quorum cannot run a canary next to its only replica; remove the key")
 	}
 	optOut := ""
-	if !c.hasKey(service.Name, quorumKey) {
+	if c.quorumValue(service.Name) == nil {
 		optOut = "; if this service is no member of a cluster, set x-gitswarm: {quorum: false}"
 	}
 	if service.Update.Parallelism != 1 {

@@ -60,16 +60,16 @@ func (s Servers) amongReplicas(db server) string {
 	service, replicas := db.service, s.Replicas(db.service)
 	for _, files := range db.files {
 		ownNodes := service.Mode.PerNode() || service.MaxPerNode == 1
-		remedy := "keep one replica. If the servers replicate each other, set x-gitswarm: {quorum: true}, which gives each its own data"
+		remedy := "keep one replica, or set x-gitswarm.quorum if they form a cluster"
 		switch {
 		case files.Varies("Task"), ownNodes && files.Varies("Node"), replicas < 2 && !service.Mode.PerNode():
 			continue
 		case files.Remote():
-			remedy = "keep one replica, or give each a directory of its own with {{.Task.Slot}} in the mount's subpath"
+			remedy = "keep one replica, or put {{.Task.Slot}} in the mount's subpath"
 		case ownNodes, service.Quorum != "", s.separateCopies(db, files) >= replicas:
 			continue
 		}
-		return fmt.Sprintf("the replicas of %s would be several %s servers on the files in %s, which corrupts the database; %s",
+		return fmt.Sprintf("%s would run several %s servers on %s, which corrupts the database; %s",
 			service.Name, db.Product, files, remedy)
 	}
 	return ""

@@ -120,7 +120,7 @@ func maxPerNode(stackView reconciler.View, service swarm.Service) int {
 
 // blockSecondServer holds a database server for as long as it could only start on the files of another.
 func blockSecondServer(w *scheduler.Wanted, stackView reconciler.View, service swarm.Service) {
-	awaitLostServer(w, stackView, service)
+	followFormerServer(w, stackView, service)
 	if w.MaxPerNode == service.MaxPerNode || len(w.Volumes) > 0 {
 		return
 	}
@@ -134,17 +134,35 @@ func blockSecondServer(w *scheduler.Wanted, stackView reconciler.View, service s
 	}
 }
 
-// awaitLostServer holds a database whose files are on a network share while its former container may still run.
-// A node that is down may only be cut off from the managers, and still reach the share.
-func awaitLostServer(w *scheduler.Wanted, stackView reconciler.View, service swarm.Service) {
-	if service.Mode.PerNode() || !slices.ContainsFunc(dbserver.FilesOf(stackView.Record.Name, &service), dbserver.Files.Remote) {
+// followFormerServer handles a database whose files are on a network share while an earlier server may still have
+// them open. It waits for a node that is down, which may only be cut off from the managers and still reach the
+// share. It joins the server of another service on its node, which holds it back until that one has stopped.
+func followFormerServer(w *scheduler.Wanted, stackView reconciler.View, service swarm.Service) {
+	name := stackView.Record.Name
+	remote := slices.DeleteFunc(dbserver.FilesOf(name, &service), func(f dbserver.Files) bool { return !f.Remote() })
+	if service.Mode.PerNode() || len(remote) == 0 {
 		return
 	}
 	for _, t := range stackView.Tasks {
-		former := t.Service == w.Service && t.Slot == w.Slot && t.Status.State.Live()
-		if former && nodeIn(stackView.Nodes, t.Node).State == swarm.NodeDown {
+		if t.Node == "" || !t.Status.State.Live() {
+			continue
+		}
+		other, _ := restartsAs(stackView, t)
+		files, same := dbserver.Common(remote, dbserver.FilesOf(name, &other))
+		predecessor := t.Service == w.Service && t.Slot == w.Slot
+		rival := t.Service != w.Service && same && !files.Varies("Task") && !files.Varies("Service") && areRivals(&service, &other)
+		switch node := nodeIn(stackView.Nodes, t.Node); {
+		case node.State == swarm.NodeDown && (predecessor || rival):
 			w.Blocked = cmp.Or(w.Blocked, fmt.Sprintf("its database is on a network share, and may still be open on %s, which is down. %s",
 				hostnameIn(stackView.Nodes, t.Node), startOrRemove(t.Node)))
+		case rival && TakesTasks(node) && service.Fits(&node):
+			w.Constraints = append(slices.Clone(w.Constraints), "node.id=="+string(t.Node))
 		}
 	}
+}
+
+func areRivals(a, b *swarm.Service) bool {
+	first, _ := dbserver.Of(a)
+	second, _ := dbserver.Of(b)
+	return first.Rivals(second)
 }

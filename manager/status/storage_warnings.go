@@ -94,21 +94,53 @@ func (s Snapshot) hiddenCopyWarning(r swarm.StackRecord, service swarm.Service, 
 	return ""
 }
 
-// separateCopyWarnings warns of replicas that serve different files, although they share a volume under Compose.
-func (s Snapshot) separateCopyWarnings(r swarm.StackRecord, stack *swarm.Stack) (found []swarm.Finding) {
-	for _, service := range stack.Services {
-		replicas, _ := r.ReplicasOf(&service)
-		if replicas < 2 {
+// servedCopies returns separateCopies if at least two of them are in use.
+func (s Snapshot) servedCopies(r swarm.StackRecord, service swarm.Service) []swarm.KeptVolume {
+	if replicas, _ := r.ReplicasOf(&service); replicas > 1 {
+		if kept := s.separateCopies(r.Name, service); len(kept) > 1 && kept[1].Slots.First() <= replicas {
+			return kept
+		}
+	}
+	return nil
+}
+
+var codeSeparateCopies = define(Definition{
+	Code: "separate-copies", Kind: "WARN", Severity: Info,
+	Meaning: "Replicas that would share a volume under Compose have separate copies, so they see different files.",
+	Remedy:  "Follow the steps in `gitswarm status STACK`.",
+})
+
+func (s Snapshot) separateCopyProblems() (found []Problem) {
+	for _, r := range s.examined() {
+		content, _ := s.ContentOf(Target(r))
+		if content == nil || r.Removing {
 			continue
 		}
-		if kept := s.separateCopies(r.Name, service); len(kept) > 1 && kept[1].Slots.First() <= replicas {
-			id, volume := swarm.NewServiceID(r.Name, service.Name), s.shown(kept[0].ID)
-			found = append(found, swarm.Finding{Rule: "services." + service.Name + ".volumes", Class: swarm.Warned, Service: service.Name, Text: fmt.Sprintf(
-				"the replicas of %[1]s have %[2]d separate copies of volume %[3]s, so they see different files. To share one, copy the files that you need "+
-					"from %[4]s.%[5]d to %[4]s.1 with `gitswarm cp`, run `gitswarm scale %[4]s=1 --yes --wait` and `gitswarm volume rm %[3]s --node %[6]s`, "+
-					"and scale up again. To keep them apart, set max_replicas_per_node: 1",
-				service.Name, len(kept), volume, id, kept[1].Slots.First(), s.Hostname(kept[1].Node))})
+		for _, service := range content.Services {
+			if kept := s.servedCopies(r, service); kept != nil {
+				found = append(found, Problem{
+					Code: codeSeparateCopies, Stack: r.Name, Subject: string(swarm.NewServiceID(r.Name, service.Name)),
+					Text:   fmt.Sprintf("its replicas see different files, in %d separate copies of volume %s", len(kept), s.shown(kept[0].ID)),
+					Action: action(viewStack, "status", r.Name),
+				})
+			}
 		}
+	}
+	return found
+}
+
+// separateCopyWarnings has the steps that end each of separateCopyProblems.
+func (s Snapshot) separateCopyWarnings(r swarm.StackRecord, stack *swarm.Stack) (found []swarm.Finding) {
+	for _, service := range stack.Services {
+		kept := s.servedCopies(r, service)
+		if kept == nil {
+			continue
+		}
+		text := fmt.Sprintf("to share one copy of volume %[1]s, copy the files that you need from %[2]s.%[3]d to %[2]s.1 with `gitswarm cp`, "+
+			"run `gitswarm scale %[2]s=1 --yes --wait` and `gitswarm volume rm %[1]s --node %[4]s`, and scale up again. "+
+			"To keep the copies apart, set max_replicas_per_node: 1",
+			s.shown(kept[0].ID), swarm.NewServiceID(r.Name, service.Name), kept[1].Slots.First(), s.Hostname(kept[1].Node))
+		found = append(found, swarm.Finding{Rule: "services." + service.Name + ".volumes", Class: swarm.Warned, Service: service.Name, Text: text})
 	}
 	return found
 }

@@ -10,6 +10,7 @@ import (
 type Future struct {
 	stacks   []*swarm.Stack // the next and the newest revision of each; some are nil
 	all      []Writer
+	running  []Writer // of the healthy revisions
 	arriving []Writer // with only the mounts that their stack's healthy revision does not write
 	leaving  []Writer // of healthy revisions, with only the mounts whose data the stack stops writing
 
@@ -27,6 +28,7 @@ func (f *Future) Add(healthy, next, newest *swarm.Stack) {
 	}
 	f.stacks = append(f.stacks, next, newest)
 	f.all = append(f.all, WritersOf(next)...)
+	f.running = append(f.running, WritersOf(healthy)...)
 	if healthy != next {
 		f.arriving = append(f.arriving, NewWriters(healthy, next)...)
 	}

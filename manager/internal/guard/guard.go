@@ -60,6 +60,7 @@ type Refusal struct {
 	Service string // whose volumes cause it; empty if the change as a whole does
 	Text    string
 	Rival   swarm.StackName // that has the other writer, if Service is set
+	Follows bool            // it ends once Rival has deployed its own change, which therefore must not wait for this stack
 }
 
 func (c Change) risk(code swarm.RiskCode, service, data, format string, args ...any) swarm.Risk {

@@ -36,25 +36,39 @@ func (k Cluster) CheckWriters(c Change) (risks []swarm.Risk, _ *Refusal) {
 // their images are called. Host directories are left to checkPair and the nodes, which know where they are.
 func (k Cluster) checkServers(c Change) *Refusal {
 	for _, w := range WritersOf(c.Next) {
-		server, _ := dbserver.Of(w.Service)
 		old, _ := c.Before.Service(w.Service.Name)
-		gained := slices.DeleteFunc(server.Files(w.Stack), func(f dbserver.Files) bool {
+		gained := slices.DeleteFunc(dbserver.FilesOf(w.Stack, w.Service), func(f dbserver.Files) bool {
 			return f.Mount.Kind == swarm.MountBind || f.Varies("Service") || slices.ContainsFunc(dbserver.FilesOf(w.Stack, &old), f.Same)
 		})
 		if len(gained) == 0 {
 			continue
 		}
-		for _, other := range k.Future().all {
-			if other.Stack == w.Stack || other.Stack == c.Next.Was || other.Stack == c.Former {
-				continue
-			}
-			rival, _ := dbserver.Of(other.Service)
-			if files, same := dbserver.Common(gained, rival.Files(other.Stack)); same && (server.Rivals(rival) || w.SameApplication(other.Writer)) {
-				return &Refusal{w.Service.Name, singlewriter.SecondServer(w.Service.Name, string(other.ID()), files), other.Stack}
-			}
+		if other, files, found := c.rivalOf(w, gained, k.Future().all); found {
+			return &Refusal{Service: w.Service.Name, Text: singlewriter.SecondServer(w.Service.Name, string(other.ID()), files), Rival: other.Stack}
+		}
+		// A rollout waits for the former writer of a volume, but knows nothing of shares.
+		remote := slices.DeleteFunc(gained, func(f dbserver.Files) bool { return !f.Remote() })
+		if other, files, found := c.rivalOf(w, remote, k.Future().running); found {
+			return &Refusal{Service: w.Service.Name, Rival: other.Stack, Follows: true, Text: fmt.Sprintf(
+				"%s waits until %s has left its database files in %s; see `gitswarm status %s`", w.Service.Name, other.ID(), files, other.Stack)}
 		}
 	}
 	return nil
+}
+
+// rivalOf returns the first server of another stack that opens one of a writer's data directories.
+func (c Change) rivalOf(w Writer, own []dbserver.Files, others []Writer) (Writer, dbserver.Files, bool) {
+	server, _ := dbserver.Of(w.Service)
+	for _, other := range others {
+		if other.Stack == w.Stack || other.Stack == c.Next.Was || other.Stack == c.Former {
+			continue
+		}
+		rival, _ := dbserver.Of(other.Service)
+		if files, same := dbserver.Common(own, rival.Files(other.Stack)); same && (server.Rivals(rival) || w.SameApplication(other.Writer)) {
+			return other, files, true
+		}
+	}
+	return Writer{}, dbserver.Files{}, false
 }
 
 func (k Cluster) checkPair(c Change, w, other Writer) (risks []swarm.Risk, _ *Refusal) {
@@ -77,7 +91,7 @@ func (k Cluster) checkPair(c Change, w, other Writer) (risks []swarm.Risk, _ *Re
 		switch {
 		case !same:
 		case slices.Contains(w.Service.DataPaths(), mount.Target):
-			return nil, &Refusal{w.Service.Name, risk.Text + ", which corrupts a database; " + remedy, other.Stack}
+			return nil, &Refusal{Service: w.Service.Name, Text: risk.Text + ", which corrupts a database; " + remedy, Rival: other.Stack}
 		case c.Switch:
 			risks = append(risks, risk)
 		}
