@@ -259,6 +259,10 @@ var problemScenarios = map[status.Code]problemScenario{
 	}, cronSucceeds},
 
 	// Data.
+	"separate-copies": always(func(c *problemCluster) {
+		c.web().Task.Mounts = []swarm.Mount{{Kind: swarm.MountVolume, Source: "uploads", Target: "/uploads"}}
+		c.Volumes = append(c.Volumes, swarm.KeptVolume{ID: "shop/uploads", Node: "w2", Slots: "1"}, swarm.KeptVolume{ID: "shop/uploads", Node: "w3", Slots: "2"})
+	}),
 	"data-incomplete": always(func(c *problemCluster) { c.task(0).Status.Incomplete = "/data" }),
 	"anonymous-volume-moving": always(func(c *problemCluster) {
 		c.addTask("web", 1, "w1", swarm.TaskPrepared, time.Hour).LineageMove = &swarm.LineageMove{From: "w2", Size: 1 << 30}

@@ -84,6 +84,7 @@ func (s Snapshot) problems(stacks []Stack) []Problem {
 		s.sourceProblems(),
 		s.stackProblems(stacks),
 		s.redundancyProblems(),
+		s.separateCopyProblems(),
 		s.closedRouteProblems(),
 		s.failingRequestProblems(),
 		s.maintenanceProblems(),
