@@ -11,9 +11,9 @@ import (
 	"slices"
 
 	"github.com/gitswarm/gitswarm/internal/approval"
+	"github.com/gitswarm/gitswarm/internal/singlewriter"
 	"github.com/gitswarm/gitswarm/internal/util/codec"
 	"github.com/gitswarm/gitswarm/internal/util/errtext"
-	"github.com/gitswarm/gitswarm/manager/internal/guard"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -309,8 +309,8 @@ func (p *proposal) inheritsFromRemoved(c *candidate) bool {
 
 // takesOver reports whether a candidate starts to write data of another stack, which may be nil.
 func (c *candidate) takesOver(other *swarm.Stack) bool {
-	return slices.ContainsFunc(guard.NewWriters(c.before, c.stack), func(w guard.Writer) bool {
-		return slices.ContainsFunc(guard.WritersOf(other), func(former guard.Writer) bool {
+	return slices.ContainsFunc(singlewriter.NewWriters(c.before, c.stack), func(w singlewriter.Writer) bool {
+		return slices.ContainsFunc(singlewriter.WritersOf(other), func(former singlewriter.Writer) bool {
 			return len(w.Shared(former.Writer)) > 0 || w.Service.Name == former.Service.Name
 		})
 	})

@@ -31,7 +31,7 @@ func (r *renderer) guardedCluster(ctx context.Context, p *proposal, failed *erro
 		*failed = errors.Join(*failed, err)
 		return future
 	})}
-	cluster.Detached = sync.OnceValue(func() []guard.Writer {
+	cluster.Detached = sync.OnceValue(func() []singlewriter.Writer {
 		writers, err := r.detachedWriters(ctx, p)
 		*failed = errors.Join(*failed, err)
 		return writers
@@ -51,7 +51,7 @@ func (r *renderer) guardedCluster(ctx context.Context, p *proposal, failed *erro
 }
 
 // detachedWriters returns guard.Cluster.Detached.
-func (r *renderer) detachedWriters(ctx context.Context, p *proposal) (writers []guard.Writer, _ error) {
+func (r *renderer) detachedWriters(ctx context.Context, p *proposal) (writers []singlewriter.Writer, _ error) {
 	if _, fromSource := p.view.Source(p.source.ID); !fromSource {
 		return nil, nil
 	}
@@ -66,7 +66,7 @@ func (r *renderer) detachedWriters(ctx context.Context, p *proposal) (writers []
 		if err != nil {
 			return nil, err
 		}
-		writers = append(writers, guard.WritersOf(stack)...)
+		writers = append(writers, singlewriter.WritersOf(stack)...)
 	}
 	return writers, nil
 }
@@ -147,7 +147,7 @@ func withDivergedWriters(view *store.View, c *candidate, running *swarm.Stack) *
 		return running
 	}
 	all, tasks := *running, view.Tasks(c.record.Name)
-	for _, w := range guard.WritersOf(c.accepted) {
+	for _, w := range singlewriter.WritersOf(c.accepted) {
 		healthy, existed := c.healthy.Service(w.Service.Name)
 		if existed && len(singlewriter.Diverged(c.record.Rollout, &healthy, w.Service, tasks)) > 0 {
 			all.Services = append(slices.Clip(all.Services), *w.Service)
@@ -167,7 +167,7 @@ func (r *renderer) withLeftoverWriters(
 	all, replicas := *running, replicasByService(view, record.Name)
 	for _, ended := range record.History {
 		earlier, _ := r.content(ctx, ended.To.Content) // a lost revision must not block a new commit
-		for _, w := range guard.WritersOf(earlier) {
+		for _, w := range singlewriter.WritersOf(earlier) {
 			serves := func(t *swarm.Task) bool { return t.Spec == w.Service.Spec && t.Status.State == swarm.TaskHealthy }
 			if _, listed := all.Service(w.Service.Name); !listed && slices.ContainsFunc(replicas[w.Service.Name], serves) {
 				all.Services = append(slices.Clip(all.Services), *w.Service)

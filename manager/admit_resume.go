@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/gitswarm/gitswarm/internal/approval"
-	"github.com/gitswarm/gitswarm/manager/internal/guard"
+	"github.com/gitswarm/gitswarm/internal/singlewriter"
 	"github.com/gitswarm/gitswarm/manager/internal/manual"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -69,7 +69,7 @@ func (p *proposal) baseFailedSinceAdmission(record swarm.StackRecord) bool {
 // withoutApprovedRemovals leaves out the running services that a failed revision was admitted to remove. It
 // keeps them if another service may take their place, which would miss the rows since the rollback.
 func withoutApprovedRemovals(running, failed, next *swarm.Stack) *swarm.Stack {
-	if running == nil || len(guard.NewWriters(running, next)) > 0 {
+	if running == nil || len(singlewriter.NewWriters(running, next)) > 0 {
 		return running
 	}
 	rest := *running

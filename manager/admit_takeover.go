@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/gitswarm/gitswarm/manager/internal/guard"
+	"github.com/gitswarm/gitswarm/internal/singlewriter"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -40,7 +40,7 @@ func (p *proposal) keepTakeovers(c *candidate) {
 
 // refusedGivers returns guard.Change.Refused: the writers of the stacks that were refused in the commit with
 // which a candidate has been waiting. Once it has asked about them, later commits ask too.
-func (r *renderer) refusedGivers(ctx context.Context, p *proposal, c *candidate) (writers []guard.Writer) {
+func (r *renderer) refusedGivers(ctx context.Context, p *proposal, c *candidate) (writers []singlewriter.Writer) {
 	waited := c.record.Problem != nil && c.record.Problem.Kind == swarm.ProblemWaiting
 	asked := slices.ContainsFunc(risksOf(c.record.Problem), func(r swarm.Risk) bool { return r.Code == swarm.RiskDisplacedData })
 	if !waited && !asked {
@@ -53,7 +53,7 @@ func (r *renderer) refusedGivers(ctx context.Context, p *proposal, c *candidate)
 		repairs := func(k *candidate) bool { return k.found.Name == other.Name && k.proceeds() }
 		if refused && related && !slices.ContainsFunc(p.candidates, repairs) {
 			healthy, _ := r.content(ctx, other.Healthy.Content) // a lost revision must not block a new commit
-			writers = append(writers, guard.WritersOf(healthy)...)
+			writers = append(writers, singlewriter.WritersOf(healthy)...)
 		}
 	}
 	return writers

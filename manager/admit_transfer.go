@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/gitswarm/gitswarm/internal/copies"
-	"github.com/gitswarm/gitswarm/manager/internal/guard"
+	"github.com/gitswarm/gitswarm/internal/singlewriter"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/placement"
@@ -272,7 +272,7 @@ func (r *renderer) droppedWith(ctx context.Context, p *proposal, removed swarm.S
 	}
 	ids = promisedTo(removed)
 	if removed.Held() || removed.AwaitsBuild() { // external volumes have no transfer
-		for _, w := range guard.WritersOf(load(removed.Head)) {
+		for _, w := range singlewriter.WritersOf(load(removed.Head)) {
 			ids = append(ids, ownership.Mounted(w.Stack, *w.Spec)...)
 		}
 	}

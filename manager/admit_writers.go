@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/singlewriter"
 	"github.com/gitswarm/gitswarm/manager/internal/guard"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -82,7 +83,7 @@ func (r *renderer) writersAfter(ctx context.Context, p *proposal) (future guard.
 			next = newest
 		case c != nil:
 			newest = c.head.Content
-		case record.Problem == nil && revisions.Withdrawn(record) && len(guard.NewWriters(load(next), load(newest))) == 0:
+		case record.Problem == nil && revisions.Withdrawn(record) && len(singlewriter.NewWriters(load(next), load(newest))) == 0:
 			next = newest // a giver resumes with the fix of its receiver
 		}
 		future.Add(load(record.Healthy.Content), load(next), load(newest))

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/singlewriter"
 	"github.com/gitswarm/gitswarm/internal/util/codec"
-	"github.com/gitswarm/gitswarm/manager/internal/guard"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -21,11 +21,11 @@ func (s *clusterState) formerWriters(ctx context.Context, view *store.View, stac
 	if stack.Record.Accepted.Content == stack.Record.Healthy.Content {
 		return nil, nil
 	}
-	added := guard.NewWriters(withoutUnstarted(stack.Healthy, stack.Tasks), stack.Accepted)
+	added := singlewriter.NewWriters(withoutUnstarted(stack.Healthy, stack.Tasks), stack.Accepted)
 	if len(added) == 0 {
 		return nil, nil
 	}
-	reused := slices.ContainsFunc(added, func(w guard.Writer) bool {
+	reused := slices.ContainsFunc(added, func(w singlewriter.Writer) bool {
 		return slices.ContainsFunc(w.Spec.Mounts, func(m swarm.Mount) bool { return len(view.CopiesOf(swarm.VolumeID(m.WrittenData(w.Stack)))) > 0 })
 	})
 	for record := range view.EachStack() {
@@ -89,7 +89,7 @@ func withoutUnstarted(revision *swarm.Stack, tasks []swarm.Task) *swarm.Stack {
 	return &rest
 }
 
-func awaitsRemoval(view *store.View, w, former guard.Writer, mount swarm.Mount) string {
+func awaitsRemoval(view *store.View, w, former singlewriter.Writer, mount swarm.Mount) string {
 	return fmt.Sprintf("%s takes over %s from %s, which has not been removed yet. Run `gitswarm status %s` for details",
 		w.Service.Name, view.VolumeName(swarm.VolumeID(mount.WrittenData(w.Stack))).Shown(), former.ID(), former.Stack)
 }
@@ -98,10 +98,10 @@ func awaitsRemoval(view *store.View, w, former guard.Writer, mount swarm.Mount) 
 // same volume. That stack was about to give it up at admission, but a later commit may have kept it.
 // If both stacks declare the volume as their own, any writer counts, because neither means to share it.
 func (s *clusterState) stayingRivals(
-	ctx context.Context, view *store.View, record swarm.StackRecord, receiver *swarm.Stack, added []guard.Writer,
+	ctx context.Context, view *store.View, record swarm.StackRecord, receiver *swarm.Stack, added []singlewriter.Writer,
 ) (reasons []string, err error) {
 	healthy, err := s.content(ctx, record.Healthy.Content)
-	for _, rival := range guard.WritersOf(healthy) {
+	for _, rival := range singlewriter.WritersOf(healthy) {
 		for _, w := range added {
 			mount, same := w.Conflict(rival.Writer, w.Service.DataPaths())
 			for _, shared := range w.Shared(rival.Writer) {
@@ -120,19 +120,19 @@ func (s *clusterState) stayingRivals(
 
 // leavingWriters returns a stack's possible writers with only the mounts whose data its newest commit or
 // its accepted revision no longer writes.
-func (s *clusterState) leavingWriters(ctx context.Context, view *store.View, record swarm.StackRecord, removal bool) ([]guard.Writer, error) {
+func (s *clusterState) leavingWriters(ctx context.Context, view *store.View, record swarm.StackRecord, removal bool) ([]singlewriter.Writer, error) {
 	writers, err := s.possibleWriters(ctx, view, record)
 	if err != nil || removal {
-		return guard.WritersOf(writers), err
+		return singlewriter.WritersOf(writers), err
 	}
-	var leaving []guard.Writer
+	var leaving []singlewriter.Writer
 	for _, content := range slices.Compact([]swarm.Digest{record.Head.Content, record.Accepted.Content}) {
 		next, err := s.content(ctx, content)
 		if err != nil {
 			return nil, err
 		}
 		if next != nil {
-			leaving = append(leaving, guard.AbandonedWriters(writers, next)...)
+			leaving = append(leaving, singlewriter.AbandonedWriters(writers, next)...)
 		}
 	}
 	return leaving, nil
@@ -146,7 +146,7 @@ func (s *clusterState) possibleWriters(ctx context.Context, view *store.View, re
 		return nil, err
 	}
 	writers := &swarm.Stack{Name: record.Name}
-	for _, w := range guard.WritersOf(healthy) {
+	for _, w := range singlewriter.WritersOf(healthy) {
 		if !s.isRetired(ctx, view, record, healthy, w.Service) {
 			writers.Services = append(writers.Services, *w.Service)
 		}

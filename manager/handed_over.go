@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
-	"github.com/gitswarm/gitswarm/manager/internal/guard"
+	"github.com/gitswarm/gitswarm/internal/singlewriter"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/reconciler"
@@ -43,7 +43,7 @@ func (s *clusterState) takeoverFailed(ctx context.Context, view *store.View, id 
 	}
 	accepted, errAccepted := s.content(ctx, owner.Accepted.Content)
 	healthy, errHealthy := s.content(ctx, owner.Healthy.Content)
-	return errAccepted == nil && errHealthy == nil && ownership.Owns(accepted, id) && !guard.Writes(healthy, string(id))
+	return errAccepted == nil && errHealthy == nil && ownership.Owns(accepted, id) && !singlewriter.Writes(healthy, string(id))
 }
 
 func isTaskOf(task swarm.Task, service *swarm.Service) bool {
@@ -56,7 +56,7 @@ func (s *clusterState) withoutRetiredWriters(ctx context.Context, view *store.Vi
 	if stack.Record.Removing || stack.Record.Stop.At.IsZero() {
 		return stack
 	}
-	for _, w := range guard.WritersOf(stack.Healthy) {
+	for _, w := range singlewriter.WritersOf(stack.Healthy) {
 		if !s.isRetired(ctx, view, stack.Record, stack.Healthy, w.Service) {
 			continue
 		}
@@ -69,7 +69,7 @@ func (s *clusterState) withoutRetiredWriters(ctx context.Context, view *store.Vi
 }
 
 // withoutReplicas scales a writer to zero in a revision, which may be nil, if it has the same mounts there.
-func withoutReplicas(stack *swarm.Stack, w guard.Writer) *swarm.Stack {
+func withoutReplicas(stack *swarm.Stack, w singlewriter.Writer) *swarm.Stack {
 	if stack == nil {
 		return nil
 	}

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/controller"
-	"github.com/gitswarm/gitswarm/manager/internal/guard"
+	"github.com/gitswarm/gitswarm/internal/singlewriter"
 	"github.com/gitswarm/gitswarm/manager/internal/holds"
 	"github.com/gitswarm/gitswarm/manager/internal/joint"
 	"github.com/gitswarm/gitswarm/manager/internal/manual"
@@ -208,7 +208,7 @@ func (r *jointRound) noteUnserved(p *joint.Part) {
 	accepted, err := r.content(r.ctx, p.Accepted.Content)
 	r.err = errors.Join(r.err, err)
 	replicas := replicasByService(r.view, p.Name)
-	for _, w := range guard.NewWriters(r.contents[p.Name].healthy, accepted) {
+	for _, w := range singlewriter.NewWriters(r.contents[p.Name].healthy, accepted) {
 		serves := func(t *swarm.Task) bool { return t.Spec == w.Service.Spec && t.Status.State == swarm.TaskHealthy }
 		if slices.ContainsFunc(replicas[w.Service.Name], serves) {
 			continue
@@ -289,9 +289,9 @@ func (r *jointRound) CanReturn(giver *joint.Part, receivers []*joint.Part) bool 
 			return false
 		}
 	}
-	returning := guard.AbandonedWriters(c.from, c.base)
-	isRival := func(other guard.Writer) bool {
-		return slices.ContainsFunc(returning, func(w guard.Writer) bool { return len(w.Shared(other.Writer)) > 0 })
+	returning := singlewriter.AbandonedWriters(c.from, c.base)
+	isRival := func(other singlewriter.Writer) bool {
+		return slices.ContainsFunc(returning, func(w singlewriter.Writer) bool { return len(w.Shared(other.Writer)) > 0 })
 	}
 	for record := range r.view.EachStack() {
 		if record.Name == giver.Name || joint.Vacates(*record) {
@@ -302,7 +302,7 @@ func (r *jointRound) CanReturn(giver *joint.Part, receivers []*joint.Part) bool 
 			running = record.Healthy
 		}
 		stack, err := r.content(r.ctx, running.Content)
-		if r.err = errors.Join(r.err, err); slices.ContainsFunc(guard.WritersOf(stack), isRival) {
+		if r.err = errors.Join(r.err, err); slices.ContainsFunc(singlewriter.WritersOf(stack), isRival) {
 			return false
 		}
 	}

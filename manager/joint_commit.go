@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/gitswarm/gitswarm/manager/internal/guard"
+	"github.com/gitswarm/gitswarm/internal/singlewriter"
 	"github.com/gitswarm/gitswarm/manager/internal/joint"
 	"github.com/gitswarm/gitswarm/manager/internal/manual"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
@@ -48,7 +48,7 @@ func (r *renderer) joinStacks(ctx context.Context, view *store.View, p *proposal
 			addCommits(&s.Joint, unfinished...)
 		}
 		if gives {
-			s.Joint.Nodes = directoryNodes(view, guard.AbandonedWriters(before, next))
+			s.Joint.Nodes = directoryNodes(view, singlewriter.AbandonedWriters(before, next))
 		}
 		for _, item := range joint.Taken(before, next) {
 			if item.Data == "" {
@@ -197,7 +197,7 @@ func (r *renderer) offeredData(ctx context.Context, view *store.View, source swa
 }
 
 // directoryNodes returns where the single-replica writers of host directories run.
-func directoryNodes(view *store.View, writers []guard.Writer) map[string]swarm.NodeID {
+func directoryNodes(view *store.View, writers []singlewriter.Writer) map[string]swarm.NodeID {
 	nodes := make(map[string]swarm.NodeID)
 	for _, w := range writers {
 		binds := slices.ContainsFunc(w.Spec.Mounts, func(m swarm.Mount) bool { return m.Kind == swarm.MountBind })

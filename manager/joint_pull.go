@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/singlewriter"
 	"github.com/gitswarm/gitswarm/internal/util/backoff"
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
-	"github.com/gitswarm/gitswarm/manager/internal/guard"
 	"github.com/gitswarm/gitswarm/manager/internal/joint"
 	"github.com/gitswarm/gitswarm/reconciler"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -57,7 +57,7 @@ func (r *jointRound) nodesWriting(data string) []swarm.NodeID {
 		r.dataNodes = make(map[string][]swarm.NodeID)
 		for name, c := range r.contents {
 			replicas := replicasByService(r.view, name)
-			for _, w := range guard.AbandonedWriters(c.base, c.next) {
+			for _, w := range singlewriter.AbandonedWriters(c.base, c.next) {
 				for _, mount := range w.Spec.Mounts {
 					key := mount.WrittenData(name)
 					for _, task := range replicas[w.Service.Name] {

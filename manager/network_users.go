@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gitswarm/gitswarm/manager/internal/guard"
+	"github.com/gitswarm/gitswarm/internal/singlewriter"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -181,8 +181,8 @@ func (n neededNetworks) succeeds(former swarm.StackName, stack *swarm.Stack, ser
 	if err := errors.Join(errRunning, errLeaving); err != nil {
 		return false, fmt.Errorf("compare the writers of %s and %s: %w", former, stack.Name, err)
 	}
-	return slices.ContainsFunc(guard.NewWriters(running, stack), func(w guard.Writer) bool {
-		return w.ID() == service && slices.ContainsFunc(guard.WritersOf(leaving), func(old guard.Writer) bool { return len(w.Shared(old.Writer)) > 0 })
+	return slices.ContainsFunc(singlewriter.NewWriters(running, stack), func(w singlewriter.Writer) bool {
+		return w.ID() == service && slices.ContainsFunc(singlewriter.WritersOf(leaving), func(old singlewriter.Writer) bool { return len(w.Shared(old.Writer)) > 0 })
 	}), nil
 }
 

@@ -1,5 +1,5 @@
-// Package singlewriter decides which services must be the only writers of their data. It enforces
-// nothing: the reconciler, admission and the nodes do.
+// Package singlewriter decides which services must be the only writers of their data, and which would be a second
+// one. It enforces nothing: the reconciler, admission and the nodes do.
 package singlewriter
 
 import (

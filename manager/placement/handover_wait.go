@@ -9,7 +9,6 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/singlewriter"
-	"github.com/gitswarm/gitswarm/manager/internal/guard"
 	"github.com/gitswarm/gitswarm/manager/internal/joint"
 	"github.com/gitswarm/gitswarm/manager/internal/manual"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -52,7 +51,7 @@ func (p *Placer) Handovers(view *store.View, stack reconciler.View) (result reco
 			decisive = slices.IndexFunc(waits, func(w swarm.Handover) bool { return w.Blocked })
 		}
 		result.Handover = waits[max(decisive, 0)]
-		result.SwitchesData = guard.SwitchesData(stack.Healthy, next)
+		result.SwitchesData = singlewriter.SwitchesData(stack.Healthy, next)
 		neededByPeer := !result.Blocked && (len(givers) > 0 || addsResources(stack.Healthy, next))
 		result.Postpones = !neededByPeer && !h.replacesStoppedService(next)
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/gitswarm/gitswarm/internal/hostdir"
+	"github.com/gitswarm/gitswarm/internal/singlewriter"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -23,10 +24,10 @@ type State interface {
 type Cluster struct {
 	State
 	Future    func() Future
-	HoldsData func(swarm.VolumeID) string // names a node on which the volume is not empty, or returns ""
-	Detached  func() []Writer             // of the stacks whose source was removed, unless the change adopts them
-	Removed   []swarm.StackName           // by the same change
-	Changed   []swarm.StackName           // by the same change
+	HoldsData func(swarm.VolumeID) string  // names a node on which the volume is not empty, or returns ""
+	Detached  func() []singlewriter.Writer // of the stacks whose source was removed, unless the change adopts them
+	Removed   []swarm.StackName            // by the same change
+	Changed   []swarm.StackName            // by the same change
 }
 
 // Change is what a change does to one stack. Only Next is never nil.
@@ -39,9 +40,9 @@ type Change struct {
 	Next    *swarm.Stack
 	Mounted *swarm.Stack // Next, if volumes stand in for directories of a working tree
 
-	WorkTree string           // the project's directory, if `gitswarm up` runs the stack
-	Dropped  []swarm.VolumeID // that it was approved to take over, and that no stack declares any more
-	Refused  []Writer         // of stacks that may be giving it a database, but whose commit was refused
+	WorkTree string                // the project's directory, if `gitswarm up` runs the stack
+	Dropped  []swarm.VolumeID      // that it was approved to take over, and that no stack declares any more
+	Refused  []singlewriter.Writer // of stacks that may be giving it a database, but whose commit was refused
 
 	New      bool // its files have never been accepted under this name
 	Resumed  bool // it was admitted earlier, so the other stacks of its commit may be ahead of it or behind
@@ -81,9 +82,9 @@ func (k Cluster) node(id swarm.NodeID) swarm.Node {
 }
 
 // fitting returns the nodes that at least one of the writers may run on.
-func (k Cluster) fitting(writers ...Writer) (ids []swarm.NodeID) {
+func (k Cluster) fitting(writers ...singlewriter.Writer) (ids []swarm.NodeID) {
 	for _, node := range k.Nodes() {
-		if slices.ContainsFunc(writers, func(w Writer) bool { return w.Service.Fits(&node) }) {
+		if slices.ContainsFunc(writers, func(w singlewriter.Writer) bool { return w.Service.Fits(&node) }) {
 			ids = append(ids, node.ID)
 		}
 	}

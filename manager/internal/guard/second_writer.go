@@ -13,7 +13,7 @@ import (
 // application. If its image does not declare that data, only a rollback or retry has a risk: a commit
 // may mean to share the volume.
 func (k Cluster) CheckWriters(c Change) (risks []swarm.Risk, _ *Refusal) {
-	for _, w := range NewWriters(c.Before, c.Next) {
+	for _, w := range singlewriter.NewWriters(c.Before, c.Next) {
 		for _, other := range k.Future().all {
 			if other.Stack == w.Stack || other.Stack == c.Next.Was || other.Stack == c.Former {
 				continue
@@ -35,7 +35,7 @@ func (k Cluster) CheckWriters(c Change) (risks []swarm.Risk, _ *Refusal) {
 // checkServers refuses a database server that gains the volume or share of another stack's server, whatever
 // their images are called. Host directories are left to checkPair and the nodes, which know where they are.
 func (k Cluster) checkServers(c Change) *Refusal {
-	for _, w := range WritersOf(c.Next) {
+	for _, w := range singlewriter.WritersOf(c.Next) {
 		old, _ := c.Before.Service(w.Service.Name)
 		gained := slices.DeleteFunc(dbserver.FilesOf(w.Stack, w.Service), func(f dbserver.Files) bool {
 			return f.Mount.Kind == swarm.MountBind || f.Varies("Service") || slices.ContainsFunc(dbserver.FilesOf(w.Stack, &old), f.Same)
@@ -57,7 +57,7 @@ func (k Cluster) checkServers(c Change) *Refusal {
 }
 
 // rivalOf returns the first server of another stack that opens one of a writer's data directories.
-func (c Change) rivalOf(w Writer, own []dbserver.Files, others []Writer) (Writer, dbserver.Files, bool) {
+func (c Change) rivalOf(w singlewriter.Writer, own []dbserver.Files, others []singlewriter.Writer) (singlewriter.Writer, dbserver.Files, bool) {
 	server, _ := dbserver.Of(w.Service)
 	for _, other := range others {
 		if other.Stack == w.Stack || other.Stack == c.Next.Was || other.Stack == c.Former {
@@ -68,10 +68,10 @@ func (c Change) rivalOf(w Writer, own []dbserver.Files, others []Writer) (Writer
 			return other, files, true
 		}
 	}
-	return Writer{}, dbserver.Files{}, false
+	return singlewriter.Writer{}, dbserver.Files{}, false
 }
 
-func (k Cluster) checkPair(c Change, w, other Writer) (risks []swarm.Risk, _ *Refusal) {
+func (k Cluster) checkPair(c Change, w, other singlewriter.Writer) (risks []swarm.Risk, _ *Refusal) {
 	for _, mount := range w.Shared(other.Writer) {
 		derived := (w.Service.Build != nil || other.Service.Build != nil) && other.MayKeepDataAt(mount.Target)
 		same, data := derived || w.SameApplication(other.Writer), "volume "+k.shown(swarm.NewVolumeID(w.Stack, mount.Source))
@@ -100,6 +100,6 @@ func (k Cluster) checkPair(c Change, w, other Writer) (risks []swarm.Risk, _ *Re
 }
 
 // follows reports whether a writer shares data with a writer of another stack.
-func (w Writer) follows(former Writer) bool {
+func follows(w, former singlewriter.Writer) bool {
 	return former.Stack != w.Stack && len(w.Shared(former.Writer)) > 0
 }

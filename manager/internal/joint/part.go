@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gitswarm/gitswarm/manager/internal/guard"
+	"github.com/gitswarm/gitswarm/internal/singlewriter"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -27,14 +27,14 @@ func Given(before, after *swarm.Stack) []Item {
 		freesCapacity := reservesLess || next.Replicas < old.Replicas
 		return !stays || freesCapacity || !slices.Equal(old.Task.HostPorts, next.Task.HostPorts)
 	}
-	return slices.Concat(items(before, after, guard.AbandonedWriters(before, after)),
+	return slices.Concat(items(before, after, singlewriter.AbandonedWriters(before, after)),
 		except(addresses(before, mayStopFirst), addresses(after, anyService)),
 		except(bindings(before, allPorts), bindings(after, allPorts)))
 }
 
 // Taken returns what a stack gains between two revisions. Either may be nil.
 func Taken(before, after *swarm.Stack) []Item {
-	return slices.Concat(items(after, before, guard.NewWriters(before, after)),
+	return slices.Concat(items(after, before, singlewriter.NewWriters(before, after)),
 		except(addresses(after, anyService), addresses(before, anyService)),
 		except(bindings(after, hostPorts), bindings(before, hostPorts)))
 }
@@ -105,7 +105,7 @@ func addresses(stack *swarm.Stack, selected func(service string) bool) (found []
 	return found
 }
 
-func items(with, without *swarm.Stack, writers []guard.Writer) (found []Item) {
+func items(with, without *swarm.Stack, writers []singlewriter.Writer) (found []Item) {
 	if with == nil {
 		return nil
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gitswarm/gitswarm/manager/internal/guard"
+	"github.com/gitswarm/gitswarm/internal/singlewriter"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -33,7 +33,7 @@ func (l Loss) isIn(stack *swarm.Stack) bool {
 	if l.Address != "" {
 		return slices.Contains(addresses(stack, anyService), Item{Address: l.Address})
 	}
-	return guard.Writes(stack, l.Data)
+	return singlewriter.Writes(stack, l.Data)
 }
 
 // Lost returns what a stack no longer serves after a change between two revisions. Either may be nil.
@@ -43,7 +43,7 @@ func Lost(before, after *swarm.Stack) (lost []Loss) {
 			lost = append(lost, loss)
 		}
 	}
-	for _, w := range guard.AbandonedWriters(before, after) {
+	for _, w := range singlewriter.AbandonedWriters(before, after) {
 		_, stays := after.Service(w.Service.Name)
 		for _, mount := range w.Spec.Mounts {
 			// The data guard asks about a service that stays without its data.

@@ -1,9 +1,8 @@
-package guard
+package singlewriter
 
 import (
 	"slices"
 
-	"github.com/gitswarm/gitswarm/internal/singlewriter"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -32,7 +31,7 @@ func WritersOf(stack *swarm.Stack) (writers []Writer) {
 	}
 	for i := range stack.Services {
 		service := &stack.Services[i]
-		if singlewriter.Required(service) && !service.Mode.Job() && service.Schedule.Line == "" && service.PreStart == nil {
+		if Required(service) && !service.Mode.Job() && service.Schedule.Line == "" && service.PreStart == nil {
 			writers = append(writers, Writer{swarm.Writer{Stack: stack.Name, Spec: &service.Task}, service})
 		}
 	}
