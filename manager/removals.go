@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gitswarm/gitswarm/manager/internal/guard"
+	"github.com/gitswarm/gitswarm/internal/singlewriter"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/placement"
@@ -254,18 +254,18 @@ func (r *renderer) abandonedData(ctx context.Context, p *proposal, stack *swarm.
 		return nil, err
 	}
 	takenOver := func(id swarm.VolumeID, target string) bool {
-		continues := func(w guard.Writer) bool {
+		continues := func(w singlewriter.Writer) bool {
 			return slices.ContainsFunc(w.Spec.Mounts, func(m swarm.Mount) bool {
 				return m.Target == target && m.WrittenData(w.Stack) == string(id)
 			})
 		}
 		return slices.ContainsFunc(owners, func(owner *swarm.Stack) bool {
-			return ownership.Owns(owner, id) && (ownership.Owns(stack, id) || slices.ContainsFunc(guard.WritersOf(owner), continues))
+			return ownership.Owns(owner, id) && (ownership.Owns(stack, id) || slices.ContainsFunc(singlewriter.WritersOf(owner), continues))
 		})
 	}
 	lastUser := func(id swarm.VolumeID) bool { // of an external volume with data
 		isOthers := func(ref ownership.Reference) bool { return ref.Stack != stack.Name }
-		mounts := func(owner *swarm.Stack) bool { return guard.Writes(owner, string(id)) }
+		mounts := func(owner *swarm.Stack) bool { return singlewriter.Writes(owner, string(id)) }
 		shared := slices.ContainsFunc(owners, mounts) || slices.ContainsFunc(r.state.References(ctx, p.view).To(id), isOthers)
 		return !shared && r.holdsData(p.view, id, false) != ""
 	}

@@ -6,6 +6,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/singlewriter"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/policy"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -71,7 +72,7 @@ func (k Cluster) namesAfter(c Change) ownership.Names {
 	names := k.names()
 	for _, volume := range c.Next.Volumes {
 		id, name := ownership.Declared(c.Stack, volume), swarm.NewVolumeID(c.Stack, volume.Name)
-		if !volume.External && names.Of(id) != name && !Writes(c.Running, string(id)) {
+		if !volume.External && names.Of(id) != name && !singlewriter.Writes(c.Running, string(id)) {
 			names = names.Rename(id, name)
 		}
 	}
@@ -84,10 +85,10 @@ func (k Cluster) namesAfter(c Change) ownership.Names {
 func (k Cluster) continues(c Change, mount swarm.Mount) bool {
 	samePath := func(m swarm.Mount) bool { return m.Target == mount.Target }
 	if c.Rollback {
-		replaces := func(w Writer) bool { return slices.ContainsFunc(w.Spec.Mounts, samePath) }
-		return !slices.ContainsFunc(NewWriters(c.Before, c.Next), replaces)
+		replaces := func(w singlewriter.Writer) bool { return slices.ContainsFunc(w.Spec.Mounts, samePath) }
+		return !slices.ContainsFunc(singlewriter.NewWriters(c.Before, c.Next), replaces)
 	}
-	return slices.ContainsFunc(k.Future().receivers(c), func(w Writer) bool {
+	return slices.ContainsFunc(k.Future().receivers(c), func(w singlewriter.Writer) bool {
 		return w.Stack != c.Stack && slices.ContainsFunc(w.Spec.Mounts, func(m swarm.Mount) bool {
 			return samePath(m) && m.WrittenData(w.Stack) == mount.WrittenData(c.Stack) && m.Subpath == mount.Subpath
 		})
@@ -97,7 +98,7 @@ func (k Cluster) continues(c Change, mount swarm.Mount) bool {
 // displacedData finds the removed services whose successor is unclear: a service with another name takes
 // over the volume in another stack, while a new service in its own stack starts without it.
 func (k Cluster) displacedData(c Change) (found []Question) {
-	for _, former := range AbandonedWriters(c.Before, c.Next) {
+	for _, former := range singlewriter.AbandonedWriters(c.Before, c.Next) {
 		at := slices.IndexFunc(c.Next.Services, func(s swarm.Service) bool {
 			_, existed := c.Before.Service(s.Name)
 			return !existed && slices.ContainsFunc(s.Task.Mounts, func(m swarm.Mount) bool { return former.MayKeepDataAt(m.Target) })
@@ -120,13 +121,13 @@ func (k Cluster) displacedData(c Change) (found []Question) {
 // emptyNamesakes finds the services that move to another stack without their data, which a different service
 // takes over. No data is left unused, so it would otherwise look like a rename.
 func (k Cluster) emptyNamesakes(c Change) (found []Question) {
-	for _, former := range WritersOf(c.Before) {
+	for _, former := range singlewriter.WritersOf(c.Before) {
 		if _, stays := c.Next.Service(former.Service.Name); stays {
 			continue
 		}
 		for _, mount := range former.Spec.Mounts {
 			data := mount.WrittenData(c.Stack)
-			if data == "" || !former.MayKeepDataAt(mount.Target) || !Writes(c.Next, data) && !k.continues(c, mount) {
+			if data == "" || !former.MayKeepDataAt(mount.Target) || !singlewriter.Writes(c.Next, data) && !k.continues(c, mount) {
 				continue
 			}
 			for _, w := range k.Future().arriving {
@@ -182,7 +183,7 @@ func (k Cluster) detachedNamesakes(c Change) (found []Question) {
 	if !c.New || c.Former != "" || k.Detached == nil {
 		return nil
 	}
-	for _, w := range WritersOf(c.Next) {
+	for _, w := range singlewriter.WritersOf(c.Next) {
 		for _, former := range k.Detached() {
 			for _, id := range k.missedByNamesake(w, former) {
 				risk := c.risk(swarm.RiskUndeclaredRename, w.Service.Name, string(id),
@@ -198,7 +199,7 @@ func (k Cluster) detachedNamesakes(c Change) (found []Question) {
 // That stack would have asked about the data that it leaves.
 func (k Cluster) refusedNamesakes(c Change) (found []Question) {
 	for _, former := range c.Refused {
-		for _, w := range NewWriters(c.Before, c.Next) {
+		for _, w := range singlewriter.NewWriters(c.Before, c.Next) {
 			for _, id := range k.missedByNamesake(w, former) {
 				found = append(found, Question{c.risk(swarm.RiskDisplacedData, w.Service.Name, string(id),
 					"%s would start empty, while %s, whose commit was refused, has data in volume %s",
@@ -210,7 +211,7 @@ func (k Cluster) refusedNamesakes(c Change) (found []Question) {
 }
 
 // missedByNamesake returns the volumes with a former writer's data for which its namesake has empty ones.
-func (k Cluster) missedByNamesake(w, former Writer) (missed []swarm.VolumeID) {
+func (k Cluster) missedByNamesake(w, former singlewriter.Writer) (missed []swarm.VolumeID) {
 	for _, mount := range former.Spec.Mounts {
 		startsEmpty := func(m swarm.Mount) bool {
 			return m.Target == mount.Target && m.Kind == swarm.MountVolume && k.HoldsData(swarm.VolumeID(m.WrittenData(w.Stack))) == ""

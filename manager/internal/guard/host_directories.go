@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/gitswarm/gitswarm/internal/hostdir"
+	"github.com/gitswarm/gitswarm/internal/singlewriter"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -30,7 +31,7 @@ func (k Cluster) directoriesInUse(c Change) bool {
 // run on the node that has its data. The others are placed there.
 func (k Cluster) unreachableDirectories(c Change) (found []Question) {
 	writes := func(claim hostdir.Claim) bool { return hostdir.Writes(k.Future().newest[claim.Service.Stack()], claim) }
-	for _, w := range NewWriters(c.Healthy, c.Next) {
+	for _, w := range singlewriter.NewWriters(c.Healthy, c.Next) {
 		for _, mount := range hostdir.Data(w.Service) {
 			if !slices.ContainsFunc(w.Spec.Mounts, func(m swarm.Mount) bool { return m.Target == mount.Target }) {
 				continue
@@ -59,7 +60,7 @@ func (k Cluster) unreachableDirectories(c Change) (found []Question) {
 
 // reachesDirectory reports whether a writer may be placed on the node where another one has a mount's
 // directory. Before the other has started, that is certain only if they have one node between them.
-func (k Cluster) reachesDirectory(w, other Writer, mount swarm.Mount) bool {
+func (k Cluster) reachesDirectory(w, other singlewriter.Writer, mount swarm.Mount) bool {
 	claim, found := k.HostDirectories().To(mount).Of(other.ID(), 1).Newest()
 	return len(k.fitting(w, other)) == 1 || found && w.Service.Fits(new(k.node(claim.Node)))
 }
