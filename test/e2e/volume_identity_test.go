@@ -49,5 +49,6 @@ func TestServiceDoesNotStartOnMissingVolume(t *testing.T) {
 	c.until("status offers the files", prints("gitswarm volume adopt desk/notes --node "+volumeHost.Name, "status"))
 	c.on(c.leader(), 0, "volume", "adopt", "desk/notes", "--node", volumeHost.Name)
 	c.until("the service has its data", prints("first", "exec", "desk/notes", "--", "cat", "/notes/page"))
-	expect(t, "scale", c.on(c.leader(), 0, "scale", "desk/notes=2"), "warning:", "starts EMPTY", "scaled desk/notes to 2")
+	c.on(c.leader(), 0, "scale", "desk/notes=2", "--wait")
+	expect(t, "a second replica", c.on(c.leader(), 0, "exec", "desk/notes.2", "--", "cat", "/notes/page"), "first")
 }
