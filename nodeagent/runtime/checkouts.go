@@ -147,8 +147,8 @@ func (v *volumeStore) claimCheckout(ctx context.Context, cid string, c claim, pi
 		return err
 	}
 	dir, isVolume := v.dirOf(c)
-	data := filepath.Join(dir, dataDir)
-	if !isVolume || !pathExists(filepath.Join(data, c.Part.Subpath)) { // otherwise the old container may still be running
+	// A volume is updated when the container starts, because the old one may run until then.
+	if !isVolume || !checkout.IsReadyFor(dir, c.Part, c.MountPoints) {
 		if _, err := checkout.Update(dir, c.Part, v.mountPointsOf(users, dir)); err != nil {
 			return err
 		}
@@ -156,7 +156,7 @@ func (v *volumeStore) claimCheckout(ctx context.Context, cid string, c claim, pi
 	if err := unwritten.AllowMountPoints(dir, c.MountPoints); err != nil {
 		return err
 	}
-	return pin(data)
+	return pin(filepath.Join(dir, dataDir))
 }
 
 // checkoutFor finds a checkout of the claim's revision, or creates one and removes those that are idle.

@@ -41,7 +41,7 @@ func TestDirectoryIsMountedWholeAndReloadedInPlace(t *testing.T) {
 	}
 	sees("cat .htaccess link conf/default key.age; echo; readlink link; ./run", "deny one other "+first+" page ran")
 	sees("stat -c %a . page run; touch new 2>/dev/null || echo read-only; echo kept >cache/file", "755 644 755 read-only")
-	sees("cd /copy && echo mine >own && chmod 600 page && mv old moved && mv moved old && echo more >>/site/conf/default; stat -c %a /site/page", "644")
+	sees("cd /copy && echo mine >own && chmod 600 page && mv old moved && mv moved old && echo more >>/site/conf/default; cat /site/own", "mine")
 	tasks := w.healthy("shop/web")
 
 	w.wait(w.push(map[string]string{
@@ -54,7 +54,7 @@ func TestDirectoryIsMountedWholeAndReloadedInPlace(t *testing.T) {
 	w.until("the process reads the new page in its working directory", func() bool {
 		return strings.Contains(shell("cat /reloaded; true"), "two")
 	})
-	sees("ls", "cache conf key.age link new page run")
+	sees("ls", "cache conf key.age link new own page run")
 	sees("cat new/file cache/file conf/default /copy/own /copy/conf/default key.age", "new kept other more mine hidden "+second)
 
 	must(t, filepath.WalkDir(filepath.Join(w.Dir, "data"), func(path string, entry fs.DirEntry, err error) error {
@@ -67,13 +67,13 @@ func TestDirectoryIsMountedWholeAndReloadedInPlace(t *testing.T) {
 	}))
 
 	w.run(0, "restart", "shop/web", "--wait")
-	sees("cat page; ls /copy", "two conf key.age link new page run")
+	sees("cat page own conf/default", "two mine other more")
 
-	// A volume takes over what the container wrote, and only there.
+	// A volume takes over the files of a written directory.
 	sees("echo upload >/copy/new/upload", "")
 	withVolumes := strings.Replace(mountsOfDirectories, `"./site:/copy"`, `"./site:/copy", "new:/copy/new", "conf:/copy/conf"`, 1)
 	w.wait(w.push(map[string]string{"shop/compose.yaml": strings.Replace(withVolumes, "{cache: {}}", "{cache: {}, new: {}, conf: {}}", 1)}), 0)
-	sees("cat /copy/new/*; ls /copy/conf", "new upload")
+	sees("cat /copy/new/*; ls /copy/conf", "new upload default")
 
 	// A mount stays at its path when a link on that path changes.
 	for _, target := range []string{"conf", "new"} {

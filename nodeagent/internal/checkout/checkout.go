@@ -108,6 +108,24 @@ func Has(dir string, part Part) bool {
 	return err == nil && r.Parts[part.Subpath] == part.Content
 }
 
+// IsReadyFor reports whether a container can be created on a checkout before it gets the container's revision.
+// The part must exist, and no link may decide where one of the container's other mounts is.
+func IsReadyFor(dir string, part Part, mountPoints []string) bool {
+	isLink := func(path string) bool {
+		_, err := os.Readlink(path)
+		return err == nil
+	}
+	for _, name := range mountPoints {
+		for ; name != part.Subpath && name != "."; name = filepath.Dir(name) {
+			if isLink(filepath.Join(dir, dataDir, name)) || isLink(part.path(name)) {
+				return false
+			}
+		}
+	}
+	_, err := os.Lstat(filepath.Join(dir, dataDir, part.Subpath))
+	return err == nil
+}
+
 // IsContent reports whether a file has the content of a blob.
 func IsContent(path string, blob swarm.Digest) bool {
 	hash, err := hashOf(path)
