@@ -41,7 +41,7 @@ var copyRecordReaders = map[string][]string{
 	},
 	"show the records as they are, in released responses": in("manager/status/", "aside.go", "backups.go", "volumes.go"),
 	"ask only which volumes have records": {
-		"manager/volumebackup/restore_plan.go", "manager/api/volume_undo.go",
+		"manager/volumebackup/restore_plan.go", "manager/api/volume_undo.go", "manager/internal/repovolume/repovolume.go",
 	},
 	"keep the released effect of `volume abandon`, which undoes the last move": {
 		"manager/internal/volumeops/volumes.go", "manager/api/volumes.go",
