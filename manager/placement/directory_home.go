@@ -125,6 +125,9 @@ func (d directories) dataNode(service swarm.Service, slot int) swarm.NodeID {
 	if abandoned || !d.holds(&service, id) && !d.admits(&service, id) {
 		return ""
 	}
+	if !d.holds(&service, id) && nodeIn(d.nodes(), id).State == swarm.NodeDown && slices.ContainsFunc(service.Task.Mounts, swarm.Mount.Named) {
+		return "" // its volume makes it wait, and an empty directory must not hold up a failover
+	}
 	readsOnly := len(hostdir.Data(&service)) == 0
 	if claims := d.claims.Overlapping(d.needed(&service)...); readsOnly && (len(claims) == 0 || claims.AbandonedOn(id)) {
 		return ""

@@ -54,6 +54,10 @@ func TestDataInAHostDirectoryIsAwaitedUntilItIsAbandoned(t *testing.T) {
 		claim.Empty = true
 		return claim
 	}
+	crash := store.Command{PutNode: &swarm.Node{ID: "n2", State: swarm.NodeDown}}
+	withVolume := func(s *swarm.Service) {
+		s.Task.Mounts = append(s.Task.Mounts, swarm.Mount{Kind: swarm.MountVolume, Source: "db", Target: "/db"})
+	}
 	excluded := func(s *swarm.Service) { s.Constraints = []string{"node.id!=n2"} }
 	declared := func(s *swarm.Service) { s.Image.Volumes = []string{"/data"} }
 	for name, test := range map[string]struct {
@@ -69,6 +73,8 @@ func TestDataInAHostDirectoryIsAwaitedUntilItIsAbandoned(t *testing.T) {
 		"overlap":                    {binding("app", 1, "/srv/a", func(s *swarm.Service) { s.Overlap = true }), written("n2", "/srv/a"), &drain, "n2"},
 		"a database before it saves": {binding("app", 1, "/srv/a", declared), empty("/srv/a"), &drain, "n2"},
 		"nothing was written":        {binding("app", 1, "/srv/a"), empty("/srv/a"), &drain, ""},
+		"a crash before the report":  {binding("app", 2, "/srv/a"), empty("/srv/a"), &crash, "n2"},
+		"a failover of its volume":   {binding("app", 1, "/srv/a", withVolume), empty("/srv/a"), &crash, ""},
 		"logs":                       {binding("app", 1, "/var/log/a"), written("n2", "/var/log/a"), &drain, ""},
 		"a share that all nodes see": {binding("app", 1, "/mnt/nfs/a"), written("n2", "/mnt/nfs/a"), &drain, ""},
 	} {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/copies"
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/internal/seeding"
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
@@ -206,9 +207,12 @@ func (p *setPlan) choose(view *store.View, l layout, source swarm.VolumeID, list
 }
 
 // sharesFilesWith reports whether a replica uses the same files as those whose data one of the copies has.
+// So does one that has not started yet.
 func (l layout) sharesFilesWith(slot swarm.SlotSet, list copies.List) bool {
 	sharers := l.copyOf(slot.First()).Slots
-	return slot != "" && l.directories(slot) == nil && slices.ContainsFunc(list, func(c copies.Copy) bool { return c.Slots.Overlaps(sharers) })
+	return slot != "" && l.directories(slot) == nil && slices.ContainsFunc(list, func(c copies.Copy) bool {
+		return sharers == "" || c.Slots.Overlaps(sharers)
+	})
 }
 
 // eachSlot returns each wanted slot by itself, or only the empty set unless there are several.
@@ -240,6 +244,10 @@ func replacedCopies(view *store.View, restores []swarm.Restore, volume swarm.Vol
 	for _, r := range restores {
 		if r.Volume != volume {
 			continue
+		}
+		if hostdir.IsVolume(volume) && r.Node != r.To {
+			return nil, fmt.Errorf("its former files are still on %s; undo each volume by its name: gitswarm volume undo %s --node %[1]s",
+				hostname(view, r.Node), volume)
 		}
 		// The restore's own node keeps the data under the restore's ID. Any other node chooses an ID by itself.
 		c, found := list.Where(func(c copies.Copy) bool { return c.Node == r.Node && (c.ID == r.ID || r.Node != r.To) }).ForUndo()

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -73,4 +74,49 @@ func TestReplicaDoesNotReturnToAHostDirectoryThatWasCopiedAway(t *testing.T) {
 	c.expectExactly(1, "the replica starts on files that a user has accepted", old)
 	must(t, home.StartDaemon(t.Context()))
 	c.expectExactly(1, "one replica runs", c.Hosts...)
+}
+
+func TestHostDirectoryWaitsForADrainedNodeAndIsRestoredToAnother(t *testing.T) {
+	c := calm(t)
+	t.Cleanup(func() {
+		if !t.Failed() { // later tests expect no backups
+			must(t, five.close())
+		}
+	})
+	for _, h := range c.Hosts { // each host gets a directory of its own
+		_, err := h.Exec(t.Context(), "mount", "-t", "tmpfs", "tmpfs", "/mnt")
+		must(t, err)
+		defer h.Exec(t.Context(), "umount", "--lazy", "/mnt") //nolint:errcheck // the mount ends with the host anyway
+	}
+	run := func(args ...string) string { t.Helper(); return c.on(c.leader(), 0, args...) }
+	write := func(text string) { run("exec", "shop/web.1", "--", "/app", "write", "/data/file", text) }
+	expectFile := func(want string) {
+		c.untilPrints(c.leader(), want, "exec", "shop/web.2", "--", "/app", "cat", "/data/file")
+	}
+	c.deploy(2, "    volumes: [/mnt/uploads:/data]\n", "      placement: {constraints: [node.role == worker]}\n")
+	home := c.Hosts[slices.IndexFunc(c.Hosts, func(h *lab.Host) bool { return len(running(t, h)) > 0 })]
+	write("first")
+	expectFile("first")
+	c.untilPrints(c.leader(), "host directory /mnt/uploads", "volume", "ls")
+
+	run("volume", "backup", "shop")
+	expectFile("first")
+	run("status", "--wait", "--timeout", "2m")
+	write("second")
+	run("volume", "restore", "/mnt/uploads")
+	expectFile("first")
+	run("volume", "undo", "/mnt/uploads")
+	expectFile("second")
+
+	run("node", "drain", home.Name, "--wait")
+	c.untilPrints(c.leader(), "which is drained", "status")
+	if elsewhere := running(t, c.Hosts...); len(elsewhere) > 0 {
+		t.Fatalf("%v runs without the data", elsewhere)
+	}
+	rest := c.others(home)
+	run("volume", "restore", "/mnt/uploads", "--node", rest[len(rest)-1].Name) // the other worker
+	expectFile("first")
+	if kept, err := home.Exec(t.Context(), "cat", "/mnt/uploads/file"); err != nil || !strings.Contains(kept, "second") {
+		t.Errorf("the drained node has %q (%v), want its files untouched", kept, err)
+	}
 }
