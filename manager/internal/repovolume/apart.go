@@ -5,7 +5,6 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/singlewriter"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
-	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -52,7 +51,7 @@ func (p *Paths) canRunOn(service *swarm.Service, id swarm.NodeID, volume swarm.V
 
 // Latecomers returns the running replicas that lack a volume which something has first written to since they
 // were created. The revision must be complete. A successor is created later, so no replica is returned twice.
-func Latecomers(view *store.View, stack *swarm.Stack, tasks []swarm.Task) (found map[swarm.TaskID]bool) {
+func Latecomers(view State, stack *swarm.Stack, tasks []swarm.Task) (found map[swarm.TaskID]bool) {
 	if !stack.MayWriteRepository() {
 		return nil
 	}
@@ -74,7 +73,7 @@ func Latecomers(view *store.View, stack *swarm.Stack, tasks []swarm.Task) (found
 	return found
 }
 
-func lacks(view *store.View, service *swarm.Service, task *swarm.Task, id swarm.VolumeID) bool {
+func lacks(view State, service *swarm.Service, task *swarm.Task, id swarm.VolumeID) bool {
 	copies := slices.DeleteFunc(view.CopiesOf(id), func(v swarm.KeptVolume) bool { return !v.Current() })
 	if slices.ContainsFunc(copies, func(v swarm.KeptVolume) bool { return v.Node == task.Node }) {
 		knows := slices.ContainsFunc(task.Implicit, func(m swarm.Mount) bool { return m.Source == string(id) })

@@ -14,16 +14,25 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync/compose/volumes"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
-	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
+
+// State is what the package reads of the cluster.
+type State interface {
+	Stack(swarm.StackName) (swarm.StackRecord, bool)
+	Tasks(swarm.StackName) []swarm.Task
+	Node(swarm.NodeID) (swarm.Node, bool)
+	VolumeNames() []swarm.VolumeName
+	CopiesOf(swarm.VolumeID) []swarm.KeptVolume
+	BackupsOf(swarm.VolumeID) []swarm.Backup
+}
 
 // projectVolume is the name of the volume of the stack's own directory.
 const projectVolume = "project"
 
 // Paths maps the paths of one revision to volumes.
 type Paths struct {
-	view  *store.View
+	view  State
 	stack *swarm.Stack
 	dir   string // the stack's directory in the tree
 
@@ -34,7 +43,7 @@ type Paths struct {
 }
 
 // OfStored returns the paths of a stored revision.
-func OfStored(view *store.View, stack *swarm.Stack) *Paths {
+func OfStored(view State, stack *swarm.Stack) *Paths {
 	record, _ := view.Stack(stack.Name)
 	names := ownership.Names(view.VolumeNames())
 	exists := func(name string) bool { return HasData(view, names.Resolve(swarm.NewVolumeID(stack.Name, name))) }
@@ -44,7 +53,7 @@ func OfStored(view *store.View, stack *swarm.Stack) *Paths {
 
 // Of returns the paths of a revision in the given directory of the tree. The first function reports whether the
 // stack has a volume of some name.
-func Of(view *store.View, stack *swarm.Stack, dir string, exists func(name string) bool, decrypted func(swarm.File) bool) *Paths {
+func Of(view State, stack *swarm.Stack, dir string, exists func(name string) bool, decrypted func(swarm.File) bool) *Paths {
 	p := &Paths{view: view, stack: stack, dir: path.Clean(dir), exists: exists, decrypted: decrypted}
 	for i := range stack.Services {
 		for _, file := range p.filesOf(&stack.Services[i]) {
@@ -58,7 +67,7 @@ func Of(view *store.View, stack *swarm.Stack, dir string, exists func(name strin
 }
 
 // HasData reports whether the cluster has a volume's files, or a backup of them.
-func HasData(view *store.View, id swarm.VolumeID) bool {
+func HasData(view State, id swarm.VolumeID) bool {
 	return len(view.CopiesOf(id)) > 0 || len(view.BackupsOf(id)) > 0
 }
 
