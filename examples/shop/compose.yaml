@@ -35,8 +35,6 @@ services:
       interval: 10s
       start_period: 1m
       start_interval: 1s
-    x-gitswarm:
-      backup: {type: postgres}
 
 volumes:
   data:
