@@ -164,6 +164,8 @@ func (c volumeDiskCopies) StampVolume(want swarm.AssignedVolume) (swarm.VolumeCo
 
 func (c volumeDiskCopies) ReportVolumes() (swarm.VolumeReport, error) { return c.disk.ReportVolumes() }
 
+func (volumeDiskCopies) FirstWrites() <-chan struct{} { return nil }
+
 func (c volumeDiskCopies) StandbyDir() string { return c.disk.StandbyDir() }
 
 func (c volumeDiskCopies) VolumePath(id swarm.VolumeID) (string, error) { return c.disk.VolumePath(id) }

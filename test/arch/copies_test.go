@@ -32,7 +32,7 @@ var copyRecordReaders = map[string][]string{
 		"default_schedule.go", "schedule.go", "source.go", "volumebackup.go", "window.go", "write.go",
 	),
 	"upload, relocate and delete backups": in("manager/volumebackup/", "identity.go", "loss.go", "offsite.go", "offsite_upkeep.go", "policy.go",
-		"default_space.go", "encryption.go", "offsite_copy.go", "relocate.go", "remove.go", "retention.go", "storage.go",
+		"default_space.go", "offsite_copy.go", "relocate.go", "remove.go", "retention.go", "storage.go",
 	),
 	"keep standby copies up to date": in("manager/internal/standby/", "groups.go", "simulate.go", "sweep.go", "sync.go", "usage.go"),
 	"judge how backups and syncs are going, including attempts that left no copy": {

@@ -14,6 +14,7 @@ var guaranteeTests = map[string][]string{
 	"Whole-stack rollback":                        {"AStackGoesBackAsAWhole", "SecretRotationReplacesTasksAndRollsBack"},
 	"Success means healthy":                       {"BadContentIsRolledBackAndQuarantined", "RacingReleasesExitWithTheResultOfTheirRollout", "BrokenSiteWithoutVisitorsIsRolledBack"},
 	"No needless restarts":                        {"WhatDoesNotChangeTheContainerRestartsNothing"},
+	"Data is kept, however it is mounted":         {"AnonymousVolumeSurvivesARebootAndMovesWithItsReplica", "FilesOutsideVolumesAreNotLostSilently"},
 	"No accidental deletion":                      {"ATroubledRepositoryRemovesNothing", "TheDeletionGuardAsksAndApproveLetsGo"},
 	"Containers outlive the daemon":               {"ContainersLiveThroughTheDaemonsDeathAndAreAdopted", "WriterWithFailoverStopsWithoutItsDaemonAndReturnsWithIt"},
 	"No Compose key is silently ignored":          {"ComposeKeysApplyToContainer", "HostileTreesAreRefusedByFileAndLineAndTheDaemonStaysUp"},
