@@ -30,6 +30,16 @@ type State interface {
 // projectVolume is the name of the volume of the stack's own directory.
 const projectVolume = "project"
 
+// State is the part of the cluster's state that the package reads.
+type State interface {
+	Stack(swarm.StackName) (swarm.StackRecord, bool)
+	Tasks(swarm.StackName) []swarm.Task
+	Node(swarm.NodeID) (swarm.Node, bool)
+	VolumeNames() []swarm.VolumeName
+	CopiesOf(swarm.VolumeID) []swarm.KeptVolume
+	BackupsOf(swarm.VolumeID) []swarm.Backup
+}
+
 // Paths maps the paths of one revision to volumes.
 type Paths struct {
 	view  State
