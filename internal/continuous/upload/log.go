@@ -114,10 +114,10 @@ func (l *logUpload) prepare(ctx context.Context) (err error) {
 	} else if l.Window.Server != l.progress.Server {
 		return errOtherServer
 	}
-	if err := l.sample(); err != nil {
+	if err := l.startGuard(ctx); err != nil {
 		return err
 	}
-	return l.startGuard(ctx)
+	return l.sample() // last, because the leader takes any delay of the first report for clock skew
 }
 
 // protectDisk keeps the slot's limit current and its guard running. It never waits for the target.
