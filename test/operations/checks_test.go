@@ -27,6 +27,7 @@ func (w *world) check(c *command) {
 	w.checkPreviews()
 	w.checkStackPages()
 	w.overlap, w.hurried, w.reviewed = nil, nil, w.pendingPlan()
+	w.checkMounts()
 	w.checkData(c)
 	if w.sites != nil {
 		w.checkBucket()
@@ -66,9 +67,10 @@ func (w *world) checkWriters(s event) {
 	}
 	for _, other := range rivals {
 		distinct := other.identity() != s.identity()
+		recognized := other.env["SERVER"] != "" && s.env["SERVER"] != ""
 		approved := s.isMember() && w.mayBothWrite(s.container, other) // a known database is refused instead
 		if w.applies("writers", skipIf(distinct && other.env["BUILT"]+s.env["BUILT"] != "", "a built image may be another application"),
-			skipIf(distinct && other.stack() == s.stack(), "one Compose file puts both on the volume"),
+			skipIf(distinct && other.stack() == s.stack() && !recognized, "one Compose file puts two unknown programs on the volume"),
 			skipIf(approved, "the user approved these two writers")) {
 			w.fail("writers", "%s started on %s while %s was writing to it", s.id, s.volume, other.id)
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -77,8 +78,8 @@ func (r result) text() string { return r.stdout + r.stderr }
 // versions are what the images come in. The tag "moving" refers to one of them.
 var versions = []string{"1", "2", "3", "bad", "500"}
 
-// imageNames are the kinds of services: stateless, a database, and a database with replicas.
-var imageNames = []string{"app", "db", "member"}
+// imageNames are the kinds of services: stateless, a database, a database with replicas, and a known database.
+var imageNames = []string{"app", "db", "member", serverImage}
 
 func pushImages(c cluster) {
 	for _, image := range imageNames {
@@ -106,6 +107,7 @@ type container struct {
 	rejected   bool              // it has exited at once because of a migration
 	networks   []string          // only in the simulation
 	mounts     map[string]string // likewise: where the test reaches each mount
+	dataMount  swarm.Mount       // likewise: that of /data
 
 	volume string // what is mounted at /data: STACK/NAME, or a path on the host
 	dir    string // where the test reaches it
@@ -155,6 +157,9 @@ func (c *container) mount(source, dir string) {
 	c.dir, c.inode = dir, info.Sys().(*syscall.Stat_t).Ino
 	if _, name, named := strings.Cut(source, "/volumes/"); named {
 		name, _, _ = strings.Cut(name, "/_data")
+		if checkout, unwritten := strings.CutPrefix(name, ".checkouts/"); unwritten { // it becomes the volume
+			name = path.Dir(checkout)
+		}
 		c.volume = swarm.VolumeID(name).Shown()
 	} else if c.env["DATA_DIR"] != "" {
 		c.volume = c.env["DATA_DIR"]
@@ -173,7 +178,7 @@ func (c container) rows() []string {
 func (c container) readRows() (names []string, err error) {
 	entries, err := os.ReadDir(c.dir)
 	for _, entry := range entries {
-		if entry.Name() != schemaFile {
+		if entry.Name() != schemaFile && entry.Name() != committedFile {
 			names = append(names, entry.Name())
 		}
 	}

@@ -36,10 +36,13 @@ func (w *world) render(r repository) map[string]string {
 				override += fmt.Sprintf("  %s: {ports: [\"${PORTS:-2}%s:80\"]}\n", serviceName, s["override"])
 			}
 			if s.has("build") {
-				files[name+"/"+serviceName+"/Dockerfile"] = "FROM " + w.image(s["image"], s["tag"]) + "\nENV BUILT=" + s["build"] + "\n"
+				files[name+"/"+serviceName+"/Dockerfile"] = "FROM " + w.image(s.imageName(), s["tag"]) + "\nENV BUILT=" + s["build"] + "\n"
 			}
 			if s.has("files") {
 				files[name+"/"+serviceName+"-files/.level"] = s["level"]
+			}
+			if s["volume"] == gitDirectory {
+				files[name+"/"+s.rowsDir()+"/"+committedFile] = s["level"]
 			}
 			if s.has("mask") {
 				files[name+"/"+serviceName+".mask"] = s["mask"]
@@ -136,9 +139,9 @@ func (w *world) compose(name string, st stack, generates bool) string {
 		case s.has("build"):
 			keys["build"] = serviceName
 		case s.has("tagvar"):
-			keys["image"] = w.image(s["image"], "${TAG:-"+s["tag"]+"}")
+			keys["image"] = w.image(s.imageName(), "${TAG:-"+s["tag"]+"}")
 		default:
-			keys["image"] = w.image(s["image"], s["tag"])
+			keys["image"] = w.image(s.imageName(), s["tag"])
 		}
 		text += "  " + serviceName + ":\n" + yaml("    ", keys)
 		if s.has("cron") {
@@ -178,6 +181,9 @@ func serviceKeys(stackName, name string, s service, top map[string]object) objec
 	if s.inWorkTree() {
 		env["DATA_DIR"] = "${PWD}" + s["volume"][1:]
 	}
+	if s.isServer() {
+		env["SERVER"] = serverImage
+	}
 	for attribute := range s {
 		switch attribute {
 		case "mode": // the container exits if this is "crash"
@@ -186,6 +192,8 @@ func serviceKeys(stackName, name string, s service, top map[string]object) objec
 			delete(env, "LEVEL")
 		case "source":
 			env["SOURCE_DIR"] = "${PWD}"
+		case "unused":
+			env["UNUSED"] = unusedPath
 		case "privileged":
 			keys["privileged"] = true
 		case "encrypted":
@@ -248,6 +256,8 @@ func mounts(st stack, s service, declared object) []string {
 	list, volume := []string{}, s["volume"]
 	inEnvironment := strings.NewReplacer("/", suffix+"/").Replace
 	switch {
+	case s.declaresNoVolume():
+		list = s.undeclaredMounts()
 	case s.onHost():
 		list = append(list, volume+suffix+":/data")
 	case s.ownsVolume():
@@ -265,6 +275,9 @@ func mounts(st stack, s service, declared object) []string {
 	case s.has("volume"):
 		declared[s["id"]+"-external"] = object{"external": true, "name": inEnvironment(volume)}
 		list = append(list, s["id"]+"-external:/data")
+	}
+	if s.has("unused") {
+		list = append(list, unusedPath)
 	}
 	if s.has("source") {
 		list = append(list, ".:/src")

@@ -153,7 +153,8 @@ type generator struct {
 	rand     *rand.Rand
 	enabled  []operation // repeated by weight
 	features []string
-	n        int // makes names unique
+	mounts   []string // of mountKinds; nil if all data is in named volumes or has the feature "host"
+	n        int      // makes names unique
 
 	mortal     bool // nodes die and return
 	hasBuckets bool // backup targets come and go
@@ -191,6 +192,7 @@ func generate(w *world, seed uint64, steps int) {
 	g.choosePreviews()
 	g.chooseSeeds(seed)
 	g.chooseCopies()
+	g.chooseMounts()
 	g.begin()
 	g.makeCopies()
 	g.releaseData()
@@ -401,6 +403,8 @@ func (g *generator) value(kind string) string {
 		list = g.fromServices(kind)
 	case "replicated", "member", "copy", "move", "member-volume", "crowded":
 		list = g.fromReplicas(kind)
+	case "mount", "server", "second-server", "sharer":
+		list = g.fromMounts(kind)
 	case "preview", "preview-stack", "closed-pull", "released-in-preview", "built":
 		list = g.fromPreviews(kind)
 	case "backed-db", "seed-volume", "staged-volume", "data-grant", "seed":
@@ -422,7 +426,7 @@ func (g *generator) fromServices(kind string) (list []string) {
 		case kind == "site-stack" && s.has("domain"):
 			list = append(list, stackOf(name))
 		case kind == "released" && !g.tree.listed && g.inputs(g.tree, stackOf(name)) == g.inputs(g.git, stackOf(name)):
-			list = append(list, name+"=REGISTRY/"+s["image"])
+			list = append(list, name+"=REGISTRY/"+s.imageName())
 		case kind == "owned-volume" && s.ownsVolume() && s["image"] == "db":
 			list = append(list, stackOf(name)+"/"+s["volume"])
 		case kind == "tagged-stack" && s.has("tagvar"):
@@ -451,7 +455,7 @@ func (g *generator) newService(stack, image string) string {
 	if image == "db" {
 		text += g.protection(strings.Fields(text)) + g.seedAttributes()
 	}
-	return text
+	return text + g.mountAttributes(image, name)
 }
 
 func (g *generator) attribute(feature, service string) string {

@@ -29,6 +29,7 @@ var (
 	previewsFlag  = flag.Bool("previews", false, "open pull requests with previews in every sequence")
 	seededFlag    = flag.Bool("seeded", false, "like -previews, and the previews start with the data of production")
 	copiesFlag    = flag.Bool("copies", false, "let nodes die and return, and restore their data, in every sequence")
+	mountsFlag    = flag.Bool("mounts", false, "mount data in other ways than by name in every sequence that can")
 	scriptFlag    = flag.String("script", "", "run the scripts that match this pattern instead of seeds")
 	shrinkFlag    = flag.Int("shrink", 80, "how many shorter scripts to try for each kind of failure")
 	jobsFlag      = flag.Int("jobs", 3, "sequences that run at once")
@@ -124,8 +125,7 @@ func stopped(t *testing.T) bool {
 	return t.Failed() && flag.Lookup("test.failfast").Value.String() == "true"
 }
 
-// batchSize limits the simulated sequences in one process. Each leaks some megabytes, because cobra
-// keeps every flag that has a completion in a global map.
+// batchSize limits the simulated sequences in one process. Each leaks some memory; see dismantle.
 const batchSize = 50
 
 // exploreInBatches runs the seeds that the flags select in a series of child processes.

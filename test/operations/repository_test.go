@@ -14,7 +14,9 @@ import (
 //	image   app, db or member; a db writes to its volume, and each replica of a member to its own
 //	tag     a version, "bad" (exits at once), "500" (a web service fails every request) or "moving"
 //	level   an environment variable that harmless commits change
-//	volume  NAME, STACK/NAME for another stack's volume, /PATH for a host directory, or ./PATH
+//	volume  NAME, STACK/NAME for another stack's volume, /PATH for a host directory, ./PATH, or see anonymousVolume
+//	server  gitswarm recognizes it as a database server
+//	unused  it has an anonymous volume that it never writes
 //	rival   another database has the volume
 //	was     the volume's previous name
 //	quorum  the name of its group; without a value, its replicas form one
@@ -34,7 +36,7 @@ func (s service) onHost() bool              { return strings.HasPrefix(s["volume
 func (s service) inWorkTree() bool          { return strings.HasPrefix(s["volume"], "./") }
 
 func (s service) ownsVolume() bool {
-	return s.has("volume") && !s.has("external") && !strings.Contains(s["volume"], "/")
+	return s.has("volume") && !s.has("external") && !strings.Contains(s["volume"], "/") && !s.declaresNoVolume()
 }
 
 func (s service) canHaveStandby() bool { return s.ownsVolume() && !s.has("replicas") }
@@ -131,8 +133,8 @@ func (r repository) services() map[string]service {
 // mounts reports whether a service mounts the named volume, given as STACK/NAME.
 func (r repository) mounts(volume string) bool {
 	for name, st := range r.deployed() {
-		for _, s := range st.services {
-			if name+"/"+s["volume"] == volume || s["volume"] == volume {
+		for serviceName, s := range st.services {
+			if name+"/"+s.volumeName(serviceName) == volume || s["volume"] == volume {
 				return true
 			}
 		}
@@ -228,6 +230,8 @@ func (r *repository) move(from, name, to, how string) {
 	delete(s, "location")
 	delete(s, "was")
 	switch {
+	case s.declaresNoVolume():
+		s["id"] += "x"
 	case !s.ownsVolume():
 	case how == "external":
 		s["volume"] = from + "/" + s["volume"]
@@ -260,12 +264,16 @@ func (r *repository) repair(volumeExists func(string) bool, removalWaits, circle
 		for _, s := range st.services {
 			s.bump()
 			s.set([]string{"tag=1", "privileged-", "tagvar-", "mode-", "secret-", "network-", "was-", "override-"})
+			if s["image"] == "db" {
+				delete(s, "replicas")
+			}
 			if s["mask"] == brokenMask {
 				s["mask"] = "1"
 			}
 			owner, _, foreign := strings.Cut(s["volume"], "/")
 			_, stays := r.stacks[owner]
-			if s.has("rival") || needsNothing && foreign || s.has("external") && r.staging || foreign && !s.onHost() && (!stays || r.staging || r.borrows(owner) || !volumeExists(s["volume"])) {
+			missing := s.has("external") && !volumeExists(s["volume"])
+			if s.has("rival") || missing || needsNothing && foreign || s.has("external") && r.staging || foreign && !s.onHost() && (!stays || r.staging || r.borrows(owner) || !volumeExists(s["volume"])) {
 				s.set([]string{"volume=" + s["id"] + "-own", "rival-", "external-"})
 			}
 		}

@@ -43,7 +43,7 @@ type volumeStore interface {
 	CreateVolume(id swarm.VolumeID) (path string, err error)
 	DiscardStaged(ctx context.Context, id swarm.VolumeID, restore string, stamp swarm.VolumeStamp) error
 	EachDataDir(visit func(kind swarm.DataKind, id swarm.VolumeID, dir string))
-	ExamineVolumes(ctx context.Context, id swarm.TaskID, implicit []swarm.Mount) (swarm.Writes, error)
+	ExamineVolumes(ctx context.Context, id swarm.TaskID, implicit []swarm.Mount, files []swarm.File) (swarm.Writes, error)
 	FirstWrites() <-chan struct{}
 	ForgetAside(id swarm.VolumeID, name string) error
 	ForgetRetired(before time.Time) error

@@ -49,6 +49,7 @@ type simulatedNode struct {
 	mu      sync.Mutex
 	created map[swarm.TaskID]container
 	leases  map[swarm.TaskID]*time.Timer
+	started map[string]container // the last one of each replica
 }
 
 // fallback embeds the fake runtime deeply enough that the volume store's methods hide its own.
@@ -58,7 +59,7 @@ type fake struct{ *agenttest.Runtime }
 func newSimulatedNode(c *simulatedCluster, name string) *simulatedNode {
 	n := &simulatedNode{
 		cluster: c, images: c.images, name: name, dir: filepath.Join(c.dir, name), booted: time.Now(),
-		created: map[swarm.TaskID]container{}, leases: map[swarm.TaskID]*time.Timer{},
+		created: map[swarm.TaskID]container{}, leases: map[swarm.TaskID]*time.Timer{}, started: map[string]container{},
 	}
 	n.proxy.cluster, n.proxy.failed, n.proxy.waiting = c, make(chan []swarm.ServiceID, 1), make(chan []swarm.StackName, 1)
 	n.Runtime = agenttest.NewRuntimeFor(100)
@@ -150,7 +151,8 @@ func (n *simulatedNode) behave(c runtime.Container) agenttest.Behaviour {
 	}
 	k.mounts = dirs
 	if dir := dirs["/data"]; dir != "" {
-		k.mount(dir, dir)
+		k.dataMount = c.Spec.Mounts[slices.IndexFunc(c.Spec.Mounts, func(m swarm.Mount) bool { return m.Target == "/data" })]
+		k.mount(sourceOf(k.dataMount, dir), dir)
 	}
 	_, noOutage := os.Stat(dirs["/flags"] + "/outage")
 	crashes := k.env["VERSION"] == "bad" || k.env["MODE"] == "crash"
@@ -187,6 +189,34 @@ func (n *simulatedNode) behave(c runtime.Container) agenttest.Behaviour {
 	return agenttest.Behaviour{Exits: k.oneOff, After: 50 * time.Millisecond, Term: time.Second, Probe: probe}
 }
 
+// sourceOf returns what the kernel would show as the source of a mount. The test reaches a directory from git
+// through a file descriptor, because the node renames it.
+func sourceOf(mount swarm.Mount, dir string) string {
+	if mount.Repository {
+		return "/volumes/" + mount.Source + "/_data"
+	}
+	return dir
+}
+
+// inherit does for a container that is about to start what the runtime does with containerd: if it mounts a
+// declared volume where its predecessor had an anonymous one or a directory from git, it gets those rows.
+func (n *simulatedNode) inherit(id swarm.TaskID) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	k, created := n.created[id]
+	if !created || k.oneOff || k.isStaged() {
+		return
+	}
+	former := n.started[k.replica()]
+	n.started[k.replica()] = k
+	undeclared := func(m swarm.Mount) bool { return m.Implicit != 0 || m.Repository }
+	if k.dataMount.Kind == swarm.MountVolume && !undeclared(k.dataMount) && undeclared(former.dataMount) {
+		for _, row := range former.rows() {
+			writeFile(filepath.Join(k.dir, row), "")
+		}
+	}
+}
+
 func (n *simulatedNode) PullDirectory(ctx context.Context, root swarm.Digest, get func(context.Context, swarm.Digest) ([]byte, error)) error {
 	var packs []filetree.Pack
 	if err := filetree.Walk(ctx, get, root, func(_ swarm.Digest, index filetree.Index) { packs = append(packs, index.Packs...) }); err != nil {
@@ -205,6 +235,7 @@ func (n *simulatedNode) PullDirectory(ctx context.Context, root swarm.Digest, ge
 func (*simulatedNode) SweepDirectories(map[swarm.Digest]bool, time.Time) error { return nil }
 
 func (n *simulatedNode) Start(ctx context.Context, id swarm.TaskID) (int, error) {
+	n.inherit(id)
 	pid, err := n.Runtime.Start(ctx, id)
 	n.Told() // discard the unused call log
 	n.cluster.recordStarts(n.cluster.containers())

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"filippo.io/age"
+	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/cli/environment"
@@ -173,6 +174,7 @@ func (c *simulatedCluster) gitswarm(in invocation) result {
 		app.Dial = remote.Dial
 	}
 	cmd := root.Command(app)
+	defer dismantle(cmd)
 	cmd.AddCommand(release.Command(app), policy.Command(app))
 	release.ExtendPromote(app, cmd)
 	environment.AddFlags(app, cmd)
@@ -181,6 +183,14 @@ func (c *simulatedCluster) gitswarm(in invocation) result {
 	defer cancel()
 	exit := root.ExitCode(ctx, app, cmd.ExecuteContext(ctx))
 	return result{stdout.String(), stderr.String(), exit}
+}
+
+// dismantle frees a command tree. Cobra keeps each flag that has a completion in a global map, and with it the tree.
+func dismantle(cmd *cobra.Command) {
+	for _, child := range cmd.Commands() {
+		dismantle(child)
+	}
+	*cmd = cobra.Command{}
 }
 
 type lockedBuffer struct {

@@ -19,7 +19,7 @@ var checkNames = []string{
 	"retention", "secrecy", "secret", "spread", "stack page", "status", "suggestion", "superseded", "variable", "window",
 	"working tree", "writers", "consent", "drain", "drain replacement", "start",
 	"advice", "copy at the start", "copy of abandon", "copy of adopt", "copy of failover", "copy of restore", "copy of undo", "empty start",
-	"copy of download", "copy of open", "list of copies", "recovery point",
+	"copy of download", "copy of open", "list of copies", "recovery point", "listed", "shared volume", "unused volume",
 	"cron", "domain", "errors", "errors rolled back", "forge", "history", "outcome", "requests", "scale", "wait",
 	"preview apply", "preview comment", "preview commit", "preview data", "preview isolation", "preview leftovers",
 	"preview login", "preview network", "preview reading", "preview sleep", "preview stacks", "preview state",
