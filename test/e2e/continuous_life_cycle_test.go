@@ -79,6 +79,7 @@ func TestContinuousBackupsNeverEndangerTheDatabase(t *testing.T) {
 		t.Error("the slot can fill the disk")
 	}
 
+	w.sql("CREATE UNLOGGED TABLE cache ()")
 	w.s3.Stop()
 	w.note("in an outage")
 	w.awaitStatus("continuous-failed", true)
@@ -113,5 +114,8 @@ func TestContinuousBackupsNeverEndangerTheDatabase(t *testing.T) {
 	w.eventually("the slot and its limit are gone", func() bool { return w.sql("SELECT count(*) FROM pg_replication_slots", limit) == "0\n-1" })
 	if windows := w.windows(); len(windows) != 2 || slices.ContainsFunc(windows, func(w listedWindow) bool { return w.Ending == "" }) {
 		t.Errorf("the windows are %+v, want two that have ended", windows)
+	}
+	if output := w.run(0, append([]string{"volume", "restore", "shop/data"}, atTime(outage)...)...); !strings.Contains(output, ".cache") {
+		t.Errorf("the restore does not name the unlogged table:\n%s", output)
 	}
 }
