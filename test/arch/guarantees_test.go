@@ -15,7 +15,7 @@ var guaranteeTests = map[string][]string{
 	"Success means healthy":                       {"BadContentIsRolledBackAndQuarantined", "RacingReleasesExitWithTheResultOfTheirRollout", "BrokenSiteWithoutVisitorsIsRolledBack"},
 	"No needless restarts":                        {"WhatDoesNotChangeTheContainerRestartsNothing"},
 	"Data is kept, however it is mounted":         {"AnonymousVolumeSurvivesARebootAndMovesWithItsReplica", "FilesOutsideVolumesAreNotLostSilently"},
-	"No accidental deletion":                      {"ATroubledRepositoryRemovesNothing", "TheDeletionGuardAsksAndApproveLetsGo"},
+	"No accidental deletion":                      {"ATroubledRepositoryRemovesNothing", "TheDeletionGuardAsksAndApproveLetsGo", "EveryMountKeepsItsRowsThroughEveryEvent"},
 	"Containers outlive the daemon":               {"ContainersLiveThroughTheDaemonsDeathAndAreAdopted", "WriterWithFailoverStopsWithoutItsDaemonAndReturnsWithIt"},
 	"No Compose key is silently ignored":          {"ComposeKeysApplyToContainer", "HostileTreesAreRefusedByFileAndLineAndTheDaemonStaysUp"},
 	"Traffic goes to healthy replicas":            {"NoRequestFailsWhileAServiceRollsOverManyNodes", "AContainerHearsWhoItsClientIs"},
