@@ -428,7 +428,7 @@ func (g *generator) fromServices(kind string) (list []string) {
 		case kind == "released" && !g.tree.listed && g.inputs(g.tree, stackOf(name)) == g.inputs(g.git, stackOf(name)):
 			list = append(list, name+"=REGISTRY/"+s.imageName())
 		case kind == "owned-volume" && s.ownsVolume() && s["image"] == "db":
-			list = append(list, stackOf(name)+"/"+s["volume"])
+			list = append(list, stackOf(name)+"/"+s["volume"]+map[bool]string{true: " server"}[s.has("server")]) // the same image
 		case kind == "tagged-stack" && s.has("tagvar"):
 			list = append(list, stackOf(name))
 		case kind == "location" && s.has("location"):
