@@ -235,7 +235,7 @@ func (p *placedSet) hasVolumeHere(replica placedReplica) bool {
 
 // hasVolumeOn reports whether a node stores a current copy of one of a replica's volumes.
 func (p *placedSet) hasVolumeOn(replica placedReplica, node *swarm.Node) bool {
-	mounted := ownership.Mounted(p.stack, replica.service.Task)
+	mounted := ownership.Mounted(p.stack, replica.service.Replica(replica.Slot).Task)
 	return len(mounted) > 0 && slices.ContainsFunc(p.room.shot.Volumes, func(v swarm.KeptVolume) bool {
 		return v.Node == node.ID && v.Mount == nil && v.Dropped.IsZero() && !v.Moved() && slices.Contains(mounted, v.ID)
 	})
