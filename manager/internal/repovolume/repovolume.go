@@ -17,16 +17,6 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// State is what the package reads of the cluster.
-type State interface {
-	Stack(swarm.StackName) (swarm.StackRecord, bool)
-	Tasks(swarm.StackName) []swarm.Task
-	Node(swarm.NodeID) (swarm.Node, bool)
-	VolumeNames() []swarm.VolumeName
-	CopiesOf(swarm.VolumeID) []swarm.KeptVolume
-	BackupsOf(swarm.VolumeID) []swarm.Backup
-}
-
 // projectVolume is the name of the volume of the stack's own directory.
 const projectVolume = "project"
 
