@@ -48,15 +48,6 @@ func (x *claimIndex) required(id swarm.TaskID, mounts []swarm.Mount) []string {
 	return wanted
 }
 
-// withoutRequiredFiles returns part for a node from before swarm.DefaultsLevel, which decides by itself.
-func withoutRequiredFiles(part swarm.Assignment) swarm.Assignment {
-	part.Tasks = slices.Clone(part.Tasks) // shared with other sessions
-	for i := range part.Tasks {
-		part.Tasks[i].Startup.Required = nil
-	}
-	return part
-}
-
 func (x *claimIndex) load() map[hostdir.Directory]int64 {
 	if x.abandoned != nil {
 		return x.abandoned

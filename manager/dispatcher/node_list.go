@@ -120,7 +120,7 @@ func (s *session) partOf(b *stackIndex, stack swarm.StackName) swarm.Assignment 
 		part = withoutDataPaths(part)
 	}
 	if s.level < swarm.DefaultsLevel {
-		part = withoutRequiredFiles(part)
+		part = withoutDefaultsFields(part)
 	}
 	if s.level < 15 {
 		part = withoutLevel15(part)
@@ -153,6 +153,16 @@ func (s *session) partOf(b *stackIndex, stack swarm.StackName) swarm.Assignment 
 				}
 			}
 		}
+	}
+	return part
+}
+
+// withoutDefaultsFields returns an assignment without the fields that swarm.DefaultsLevel added.
+func withoutDefaultsFields(part swarm.Assignment) swarm.Assignment {
+	part.Tasks = slices.Clone(part.Tasks) // shared with other sessions
+	for i := range part.Tasks {
+		task := &part.Tasks[i]
+		task.Startup.Required, task.Database, task.Implicit = nil, swarm.DatabaseImage{}, nil
 	}
 	return part
 }
