@@ -117,7 +117,9 @@ func (r *Runtime) WhileFrozen(ctx context.Context, volumes []swarm.VolumeID, rea
 		release()
 		endTurn()
 	})
-	err = capture(pause.Context())
+	if err = r.keepFrozenJournals(pause.Context(), volumes); err == nil {
+		err = capture(pause.Context())
+	}
 	length, broken := pause.End()
 	if broken != nil {
 		err = broken

@@ -1,0 +1,64 @@
+package runtime
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+func TestTheJournalOfASingleDatabaseFileFollowsIt(t *testing.T) {
+	s := newShop(t)
+	volume := swarm.NewVolumeID(s.stack, "db.json")
+	stop := func(c Container) {
+		t.Helper()
+		if err := s.r.Stop(t.Context(), c.ID, "KILL", time.Second); err != nil {
+			t.Fatal(err)
+		}
+	}
+	hasNoJournal := func(c Container, why string) {
+		t.Helper()
+		if out := inside(t, c.ID, "cat /db.json-wal 2>/dev/null; true"); out != "" {
+			t.Errorf("%s has the journal %q", why, out)
+		}
+	}
+
+	first := s.start("1")
+	inside(t, first.ID, `printf 'SQLite format 3\0' >/db.json; echo frozen >/db.json-wal; chown 1000 /db.json-wal`)
+	s.reports(first, swarm.Writes{Written: 2})
+	_, err := s.r.WhileFrozen(t.Context(), []swarm.VolumeID{volume}, func(swarm.TaskID) bool { return false }, time.Minute,
+		func(context.Context) error {
+			return exec.Command("grep", "-rq", "frozen", s.r.volumeDirOf(volume)).Run()
+		})
+	if err != nil {
+		t.Errorf("a copy of the volume lacks the journal: %v", err)
+	}
+	shell := s.start("1")
+	hasNoJournal(shell, "a container next to the writer")
+	inside(t, first.ID, "echo last >>/db.json-wal")
+	stop(first)
+	stop(shell)
+
+	second := s.start("2")
+	s.sees(second, "/db.json-wal", "frozen last")
+	inside(t, second.ID, "[ $(stat -c %u /db.json-wal) = 1000 ] && echo more >>/db.json-wal")
+	stop(second)
+	s.remove(first)
+	third := s.start("2")
+	s.sees(third, "/db.json-wal", "frozen last more")
+	inside(t, third.ID, "rm /db.json-wal")
+	stop(third)
+
+	fourth := s.start("2")
+	hasNoJournal(fourth, "a database that was closed")
+	inside(t, fourth.ID, "echo outdated >/db.json-wal")
+	stop(fourth)
+	if err := os.WriteFile(filepath.Join(s.r.volumeDirOf(volume), dataDir, "db.json"), []byte("SQLite format 3\x00other"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	hasNoJournal(s.start("2"), "another version of the database")
+}
