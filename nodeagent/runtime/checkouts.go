@@ -35,6 +35,7 @@ type claim struct {
 	Part     checkout.Part  `json:"part"`
 
 	MountPoints []string `json:"mount_points,omitempty"` // of the container's other mounts, relative to the volume
+	Journals    bool     `json:"journals,omitempty"`     // it is a single file, and files next to it are in the writable layer
 
 	Layer *privateLayer `json:"layer,omitempty"` // set if the container has neither a checkout nor the volume
 }
@@ -131,7 +132,7 @@ func (v *volumeStore) claimCheckout(ctx context.Context, cid string, c claim, pi
 	defer v.lockRepositoryVolume(c.Volume)()
 	users, err := v.usersOf(ctx, c.Volume)
 	if err == nil {
-		err = v.settle(c.Volume, users)
+		err = v.settle(ctx, c.Volume, users)
 	}
 	if err == nil && !v.hasVolume(c.Volume) {
 		c.Checkout, err = v.checkoutFor(c, users)
@@ -210,7 +211,10 @@ func (v *volumeStore) discardCheckout(dir string) {
 
 // settle moves what has been written to a volume's checkouts and private layers into the volume, as far as their
 // containers allow. The caller must hold the volume's lock.
-func (v *volumeStore) settle(id swarm.VolumeID, users []user) error {
+func (v *volumeStore) settle(ctx context.Context, id swarm.VolumeID, users []user) error {
+	if err := v.settleJournals(ctx, users); err != nil {
+		return err
+	}
 	home, volume := v.checkoutsOf(id), v.volumeDirOf(id)
 	entries, err := os.ReadDir(home)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -250,7 +254,7 @@ func (v *volumeStore) withClaims(ctx context.Context, cid string, visit func(cla
 		unlock := v.lockRepositoryVolume(c.Volume)
 		users, failed := v.usersOf(ctx, c.Volume)
 		if failed == nil {
-			failed = errors.Join(v.settle(c.Volume, users), visit(c, users))
+			failed = errors.Join(v.settle(ctx, c.Volume, users), visit(c, users))
 		}
 		unlock()
 		if failed != nil {
@@ -361,7 +365,7 @@ func (v *volumeStore) releaseCheckouts(ctx context.Context, cid string) error {
 			}
 		}
 		if err == nil {
-			err = v.settle(c.Volume, users)
+			err = v.settle(ctx, c.Volume, users)
 			v.removeCheckouts(c.Volume, users, func(u user) bool { return u.cid != cid })
 		}
 		unlock()

@@ -386,6 +386,9 @@ func (r *Runtime) Start(ctx context.Context, id swarm.TaskID) (pid int, err erro
 		err = r.updateCheckouts(copying, id)
 	}
 	if err == nil {
+		err = r.restoreJournals(copying, l, id)
+	}
+	if err == nil {
 		err = r.inheritSynced(copying, l, id)
 	}
 	if err != nil {

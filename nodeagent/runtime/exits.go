@@ -161,6 +161,7 @@ func (r *Runtime) finish(t *task, l *life, exit Exit) {
 	if mayBeExecFailure(exit, r.startedAt(t.cid)) {
 		exit.NotExecutable = r.diagnoseEntrypoint(r.ctx, t, l)
 	}
+	r.keepFinalJournals(t.id)
 	l.final, _ = readCounters(cgroupRoot, r.cgroup(t.cid), unified()) // the cgroup goes with the cleanup
 	r.mu.Lock()
 	l.exit = &exit

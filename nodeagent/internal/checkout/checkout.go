@@ -6,6 +6,7 @@
 //	_data/               what containers see
 //	git                  which files came from git, with their hashes
 //	replaced/HASH/NAME   files that containers wrote, and that another version has replaced
+//	journals/NAME/       the journals of an SQLite database that is mounted as a single file
 //
 // The functions are not safe for concurrent use on one checkout.
 package checkout
