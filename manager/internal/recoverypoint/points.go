@@ -54,7 +54,7 @@ func pointsFor(view *store.View, record *swarm.StackRecord, content *swarm.Stack
 	cluster, _ := view.Cluster()
 	for _, policy := range backuppolicy.Of(&cluster.Settings, record, content.Services) {
 		if policy.RecoveryPoints && slices.Contains(affected, policy.Volume) {
-			points = append(points, pointOf(record.Name, policy, reason))
+			points = append(points, pointOf(record.Name, view.VolumeName(policy.Volume), policy, reason))
 		}
 	}
 	return points
