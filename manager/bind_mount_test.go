@@ -44,3 +44,19 @@ func TestServiceStaysOnNodeOfBindMount(t *testing.T) {
 		t.Errorf("Rebalance = %v, %v; want no moves", moves, err)
 	}
 }
+
+func TestRenamedStackGivesItsHostDirectoryOneName(t *testing.T) {
+	s := newSite(t)
+	s.image("1")
+	s.set("n1", "", func(n *swarm.Node) { n.Description.Level = swarm.Level })
+	file := web("1", "    volumes: [/srv/files:/files]\n")
+	s.push(map[string]string{"shop/compose.yaml": file})
+	s.healthy("shop")
+	now := s.config.Store.Now()
+	s.propose(store.Command{PutBackup: &swarm.Backup{Volume: "shop/@srv@files", ID: "b", Service: "shop/web", Node: "n1", Began: now, Ended: now}})
+	s.pushAndSync(map[string]string{"shop/compose.yaml": "name: store\nx-gitswarm: {was: shop}\n" + file})
+	s.healthy("store")
+	if name := s.config.Store.View().VolumeName("shop/@srv@files"); name != "shop/@srv@files" {
+		t.Errorf("the old backups are now named %s, which hides the directory's new ones", name)
+	}
+}

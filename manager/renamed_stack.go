@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/manager/internal/backuptarget"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
@@ -208,7 +209,9 @@ func (c *candidate) formerVolumes(view *store.View) (ids []swarm.VolumeID) {
 		ids = append(ids, ownership.Mounted(c.found.Name, service.Task)...)
 	}
 	slices.Sort(ids)
-	return slices.DeleteFunc(slices.Compact(ids), func(id swarm.VolumeID) bool { return view.VolumeOwner(id) != c.former })
+	return slices.DeleteFunc(slices.Compact(ids), func(id swarm.VolumeID) bool {
+		return view.VolumeOwner(id) != c.former || hostdir.IsVolume(id) // a host directory's ID follows its stack's name
+	})
 }
 
 // viewBefore returns the stack that a candidate changes. After a rename, that is the former stack
