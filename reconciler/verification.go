@@ -270,14 +270,26 @@ func (s *situation) failedVerification(sv *service) *failure {
 	return f
 }
 
-// blameEnvironment notes that the rollback has cured none of the errors that it was meant to.
+// blameEnvironment notes that the rollback has cured none of the errors that it was meant to. After a migration
+// that says nothing about the environment, and another attempt would damage the data again once it is restored.
 func (s *step) blameEnvironment() {
 	r := &s.rollout
 	cured := func(v swarm.Verification) bool { return v.Failure != "" && !v.Persists }
-	if slices.ContainsFunc(r.Verifications, persists) && !slices.ContainsFunc(r.Verifications, cured) {
+	switch {
+	case !slices.ContainsFunc(r.Verifications, persists) || slices.ContainsFunc(r.Verifications, cured):
+	case s.migrated():
+		r.Why += "; the errors continue after the rollback, which did not undo the migration"
+	default:
 		r.Again = s.now.Add(environmentWait)
 		r.Why += "; the errors continue after the rollback, so the cause is elsewhere and the commit is not quarantined"
 	}
+}
+
+// migrated reports whether the rollout has run a pre_start step, or changed a service that others await.
+func (s *situation) migrated() bool {
+	target := s.content(s.rollout.To)
+	changedJob := func(sv *service) bool { return target != nil && sv.changed() && target.Awaits(sv.name) }
+	return len(s.rollout.PreStart) > 0 || slices.ContainsFunc(s.services, changedJob)
 }
 
 func persists(v swarm.Verification) bool { return v.Persists }

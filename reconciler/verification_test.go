@@ -190,6 +190,33 @@ func TestCommitIsRetriedWhenAnOutageThatRolledItBackEnds(t *testing.T) {
 	}
 }
 
+func TestErrorsThatOutlastTheRollbackOfAMigrationQuarantineItsCommit(t *testing.T) {
+	for name, bad := range map[string]string{
+		"pre_start":       "web port=80 env=bad pre_start=migrate:1",
+		"awaited service": "migrate reversible=true\nweb port=80 env=bad depends=migrate:completed",
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, damaged := newSite(), false
+			s.deploy(t, "web port=80", time.Hour)
+			s.root = func(bad time.Duration) int {
+				damaged = damaged || bad >= 0
+				return 200 + 300*number(damaged)
+			}
+			r := s.deploy(t, bad, time.Hour)
+			if r.Phase != swarm.PhaseRolledBack || !strings.Contains(r.Why, "did not undo the migration") || len(s.record.Quarantine) == 0 {
+				t.Fatalf("want a rollback with quarantine:\n%s", &s.out)
+			}
+			s.root = fails(0, 0) // the data is restored
+			for range 600 {
+				s.tick()
+			}
+			if s.record.Rollout.ID != r.ID {
+				t.Errorf("the migration ran again:\n%s", &s.out)
+			}
+		})
+	}
+}
+
 func TestRollbackAfterACrashIsVerifiedToo(t *testing.T) {
 	for outage, wantQuarantine := range map[time.Duration]bool{20 * time.Second: true, forever: false} {
 		s := newSite()
