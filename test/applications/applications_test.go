@@ -23,17 +23,14 @@ const (
 )
 
 func TestOnlyMistakesAreRolledBack(t *testing.T) {
-	c := newCluster(t)
+	c := newCluster(t, 1)
 	t.Run("wordpress-published", func(t *testing.T) {
 		t.Parallel()
 		s := &site{cluster: c, app: applications[0], stack: "wordpress-published", port: "8080"}
 		s.edits = []edit{{"x-gitswarm:\n      http: {host: " + s.domain() + ", port: 80, redirect: false}", `ports: ["8080:80"]`}}
 		s.deploy(t)
 		// A new port may not speak HTTP, so --wait accepts that it still refuses connections.
-		must(t, lab.Poll(t.Context(), 5*time.Minute, "the installer works", func() bool {
-			code, _ := s.get(t.Context(), 0, "/")
-			return code == http.StatusOK
-		}))
+		s.awaitFrontPage(t)
 		s.installWordPress(t)
 		s.expectServes(t, 1)
 		for _, m := range []mistake{s.app.mistakes[0], {"target port", edit{"8080:80", "8080:81"}}} {

@@ -44,7 +44,7 @@ func runTests(m *testing.M) int {
 	return code
 }
 
-// cluster is one node that follows one repository.
+// cluster follows one repository. Commands and requests go to node, its only manager.
 type cluster struct {
 	*lab.Cluster
 	node *lab.Host
@@ -53,8 +53,8 @@ type cluster struct {
 	repo *lab.Repo
 }
 
-func newCluster(t *testing.T) *cluster {
-	hosts, err := shared.NewCluster(1)
+func newCluster(t *testing.T, nodes int) *cluster {
+	hosts, err := shared.NewCluster(nodes)
 	must(t, err)
 	c := &cluster{Cluster: hosts, node: hosts.Hosts[0]}
 	t.Cleanup(func() {
@@ -69,7 +69,9 @@ func newCluster(t *testing.T) *cluster {
 	must(t, err)
 	c.repo = repo
 	c.push(t, nil)
-	must(t, c.node.StartDaemon(t.Context()))
+	for _, host := range c.Hosts {
+		must(t, host.StartDaemon(t.Context()))
+	}
 	run := lab.Typed(t.Context())
 	must(t, c.Form(1, run))
 	_, err = run(c.node, "source", "add", "--repo", url, "--branch", "main", "--yes")

@@ -11,7 +11,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/gitswarm/gitswarm/internal/testutil/lab"
 	"github.com/gitswarm/gitswarm/manager/status"
 )
 
@@ -112,9 +114,9 @@ func (s *site) wait(t *testing.T, commit string) (output string, exit int) {
 	return s.node.Run(t.Context(), "status", s.stack, "--wait", "--revision", commit, "--timeout", "5m")
 }
 
-func (s *site) run(t *testing.T, args ...string) string {
+func (c *cluster) run(t *testing.T, args ...string) string {
 	t.Helper()
-	output, exit := s.node.Run(t.Context(), args...)
+	output, exit := c.node.Run(t.Context(), args...)
 	if exit != 0 {
 		t.Fatalf("gitswarm %s: exit %d\n%s", strings.Join(args, " "), exit, output)
 	}
@@ -130,6 +132,14 @@ func (s *site) deploy(t *testing.T, edits ...edit) {
 	}
 }
 
+func (s *site) awaitFrontPage(t *testing.T) {
+	t.Helper()
+	must(t, lab.Poll(t.Context(), 5*time.Minute, s.stack+" serves its front page", func() bool {
+		code, _ := s.get(t.Context(), 0, "/")
+		return code == http.StatusOK
+	}))
+}
+
 // expectServes requests the front page. It tries again only for a release that fails some requests on purpose.
 func (s *site) expectServes(t *testing.T, attempts int) {
 	t.Helper()
@@ -143,17 +153,19 @@ func (s *site) expectServes(t *testing.T, attempts int) {
 	}
 }
 
-// failingRequests returns the stack's problem of that name, if status lists one.
-func (s *site) failingRequests(t *testing.T) (status.Problem, bool) {
+func (c *cluster) status(t *testing.T) (page status.Status) {
 	t.Helper()
-	output, _ := s.node.Run(t.Context(), "status", "-o", "json")
-	var page struct {
-		Problems []status.Problem `json:"problems"`
-	}
+	output, _ := c.node.Run(t.Context(), "status", "-o", "json")
 	if err := json.NewDecoder(strings.NewReader(output)).Decode(&page); err != nil {
 		t.Fatalf("parse status: %v\n%s", err, output)
 	}
-	for _, p := range page.Problems {
+	return page
+}
+
+// failingRequests returns the stack's problem of that name, if status lists one.
+func (s *site) failingRequests(t *testing.T) (status.Problem, bool) {
+	t.Helper()
+	for _, p := range s.status(t).Problems {
 		if p.Code == "requests-failing" && p.Subject == s.stack {
 			return p, true
 		}

@@ -16,27 +16,30 @@ for sapi in /etc/php/*/apache2 /etc/php/*/cli; do
 	for first in mysqlnd pdo xml; do mv $sapi/conf.d/$first.ini $sapi/conf.d/10-$first.ini; done
 done
 ln -s /usr/lib/apache2/modules/libphp8* /usr/lib/apache2/modules/libphp.so
+ln -s /var/lib/wordpress/wp-content/uploads /usr/share/wordpress/wp-content/uploads
 ln -sfn /usr/share/wordpress/wp-content/themes/twentytwentyone /var/lib/wordpress/wp-content/themes/twentytwentyone`
 
 // webApplicationImages returns third-party applications and their database. Each takes the variables of its
 // official image. The PHP applications share a layer, which halves the time to build and pull them.
 func webApplicationImages() []image {
-	php := func(name, root string) image {
+	php := func(name, root, uploads string) image {
 		return image{
 			name:     name,
-			packages: []string{"libapache2-mod-php", "apache2", "php-mysql", "wordpress", "wordpress-theme-twentytwentyone", "mediawiki"},
+			packages: []string{"libapache2-mod-php", "apache2", "php-mysql", "php-pgsql", "wordpress", "wordpress-theme-twentytwentyone", "mediawiki"},
 			setup:    phpSetup,
 			files:    map[string]string{"etc/apache2/apache2.conf": "apache2.conf", "etc/wordpress/config-default.php": "wp-config.php"},
 			config: v1.Config{
 				Env:          []string{searchPath, "DOCUMENT_ROOT=" + root, "PHP_INI_SCAN_DIR=:/usr/local/etc/php/conf.d"},
 				Cmd:          []string{"apache2", "-DFOREGROUND"},
 				WorkingDir:   root,
+				Volumes:      map[string]struct{}{uploads: {}},
 				ExposedPorts: map[string]struct{}{"80/tcp": {}},
 				StopSignal:   "SIGWINCH",
 			},
 		}
 	}
-	return []image{php("wordpress", "/usr/share/wordpress"), php("mediawiki", "/var/lib/mediawiki"), {
+	wordpress := php("wordpress", "/usr/share/wordpress", "/var/lib/wordpress/wp-content/uploads")
+	return []image{wordpress, php("mediawiki", "/var/lib/mediawiki", "/var/lib/mediawiki/images"), {
 		name:     "gitea",
 		packages: []string{"git"},
 		conda:    []string{"gitea", "gitea"},
