@@ -374,9 +374,9 @@ test-workflows: setup-data ## the tests behind the tag "workflows": up, environm
 	@gitea=$$(scripts/gitea) && PATH="$$gitea:$$PATH" scripts/test-tag workflows
 
 .PHONY: test-applications
-test-applications: setup ## mistakes and good releases of WordPress, MediaWiki and Gitea without health checks (needs root; up to 25 minutes; RUN=REGEXP selects stacks)
+test-applications: setup-data ## WordPress, MediaWiki and Gitea through mistakes, good releases, bad migrations and a lost disk (needs root; up to 35 minutes; RUN=REGEXP selects stacks of the first two)
 	@scripts/databases gitea
-	go test -tags applications -count=1 -vet=off -v -timeout 60m ./test/applications $(if $(RUN),-run='/$(RUN)')
+	go test -tags applications -count=1 -vet=off -v -timeout 60m ./test/applications $(if $(RUN),-run='Mistakes/$(RUN)')
 
 .PHONY: test-import
 test-import: setup ## migrate a Compose project and ten Docker Swarm stacks with their data, under load (needs root; installs docker.io; about 5 minutes)

@@ -26,7 +26,7 @@ func (s Snapshot) migrationProblems(r swarm.StackRecord) (found []Problem) {
 	}
 	var reported []swarm.VolumeID
 	for _, e := range slices.Backward(rolledBackRollouts(r)) {
-		scope := migration.Scope{Stack: r.Name, Migrations: s.migrationsRun(r, e), Networks: s.Networks}
+		scope := migration.Scope{Stack: r.Name, Scale: r.Scale, Migrations: s.migrationsRun(r, e), Networks: s.Networks}
 		cause, since := codeRolledBack, e.Over
 		if q, ok := manualRollback(r, e); ok {
 			cause, since = codeRolledBackManually, slices.MaxFunc([]time.Time{since, q.At}, time.Time.Compare)

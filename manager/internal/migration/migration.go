@@ -46,6 +46,7 @@ func Planned(migrations []swarm.Service, plan swarm.Plan) []swarm.Service {
 // Scope is a stack's migrations, with the networks through which they reach other stacks.
 type Scope struct {
 	Stack      swarm.StackName
+	Scale      map[string]int // see swarm.StackRecord.Scale
 	Migrations []swarm.Service
 	Networks   []swarm.AllocatedNetwork // of the cluster
 }
@@ -59,6 +60,11 @@ func (sc Scope) Volumes(stack swarm.StackName, content *swarm.Stack) (volumes []
 	own := stack == sc.Stack
 	for _, s := range content.WithoutPreStart().Services {
 		volumes = append(volumes, slices.DeleteFunc(ownership.Mounted(stack, s.Task), func(id swarm.VolumeID) bool { return !sc.writes(id) })...)
+		if own && sc.runsPerReplica(s.Name) {
+			shared := s
+			shared.Task.Mounts = s.Task.ImplicitVolumes()
+			volumes = append(volumes, ownership.MountedByReplicas(swarm.StackRecord{Name: stack, Scale: sc.Scale}, shared)...)
+		}
 		if own && s.Backup != nil && s.Backup.BeforeMigrations {
 			volumes = append(volumes, swarm.NewVolumeID(stack, s.Backup.Volume))
 		}
@@ -83,6 +89,13 @@ func DatabaseVolumes(stack swarm.StackName, s swarm.Service) []swarm.VolumeID {
 		return !m.ReadOnly && dbdetect.Type(swarm.Service{Task: swarm.TaskSpec{Mounts: []swarm.Mount{m}}}) != ""
 	}
 	return ownership.Mounted(stack, swarm.TaskSpec{Mounts: slices.DeleteFunc(slices.Clone(s.Task.Mounts), func(m swarm.Mount) bool { return !inDataDir(m) })})
+}
+
+// runsPerReplica reports whether a migration is a step that shares the implicit volumes of a service's replicas.
+func (sc Scope) runsPerReplica(service string) bool {
+	return slices.ContainsFunc(sc.Migrations, func(s swarm.Service) bool {
+		return s.PreStart != nil && s.PreStart.PerReplica && s.PreStart.Service == service
+	})
 }
 
 func (sc Scope) writes(volume swarm.VolumeID) bool {

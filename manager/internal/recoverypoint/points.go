@@ -13,7 +13,6 @@ import (
 	"github.com/gitswarm/gitswarm/internal/dbupgrade"
 	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/manager/internal/migration"
-	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -72,7 +71,10 @@ func (g *BackupGate) beforeMigrations(ctx context.Context, view *store.View, sta
 	if len(changed) == 0 {
 		return nil, nil
 	}
-	scope := migration.Scope{Stack: stack.Record.Name, Migrations: migration.Planned(changed, reconciler.Diff(stack)), Networks: view.Networks()}
+	scope := migration.Scope{
+		Stack: stack.Record.Name, Scale: stack.Record.Scale, Networks: view.Networks(),
+		Migrations: migration.Planned(changed, reconciler.Diff(stack)),
+	}
 	points = ownPoints(view, stack, scope.Volumes(scope.Stack, stack.Accepted), Migration)
 	for other := range view.EachStack() {
 		if other.Name == scope.Stack || other.Preview != nil || other.Leaves() || other.Healthy.Content == "" {
@@ -101,7 +103,7 @@ func beforeMajorVersions(view *store.View, stack reconciler.View) []Point {
 func uses(content *swarm.Stack, name swarm.StackName, volume swarm.VolumeID) bool {
 	return slices.ContainsFunc(content.WithoutPreStart().Services, func(s swarm.Service) bool {
 		backsUp := s.Backup != nil && swarm.NewVolumeID(name, s.Backup.Volume) == volume
-		return backsUp || slices.Contains(ownership.Mounted(name, s.Task), volume)
+		return backsUp || s.Task.MountsVolume(name, volume)
 	})
 }
 
