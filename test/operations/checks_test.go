@@ -509,7 +509,7 @@ func (w *world) checkPlannedApproval(p plan, st api.Stack) {
 		}
 		return risksIn(st.Name, st.Problem.Text)
 	}
-	_, predicted := p.stack(st.Name)
+	planned, predicted := p.stack(st.Name)
 	announced, asked := risks(predicted), risks(st)
 	if slices.Equal(announced, asked) {
 		w.applies("plan of approvals")
@@ -517,7 +517,13 @@ func (w *world) checkPlannedApproval(p plan, st api.Stack) {
 	}
 	_, inGit := w.git.deployed()[st.Name]
 	earlier := !inGit && announced == nil && planOf(w.before.stack(st.Name)) == planOf(st)
-	exemptions := []exemption{skipIf(earlier, "an earlier commit asked for the stack's removal")}
+	unbuilt := slices.ContainsFunc(planned.Steps, func(step api.Step) bool { return step.Verb == "build" }) &&
+		!slices.ContainsFunc(asked, func(r risk) bool { return !slices.Contains(announced, r) && !imageVolumeName.MatchString(r.text) }) &&
+		!slices.ContainsFunc(announced, func(r risk) bool { return !slices.Contains(asked, r) })
+	exemptions := []exemption{
+		skipIf(earlier, "an earlier commit asked for the stack's removal"),
+		skipIf(unbuilt, "a plan cannot know the VOLUME of an image that is not built yet"),
+	}
 	for _, other := range w.status.Stacks {
 		_, otherPredicted := p.stack(other.Name)
 		if other.Name == st.Name || sharePlan(st, other) || sharePlan(predicted, otherPredicted) {

@@ -1,6 +1,7 @@
 package operations
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 
@@ -21,6 +22,9 @@ const committedFile = "default.txt"
 // serverImage is the image of a database with the attribute "server". gitswarm recognizes the name as that of a
 // database server with its files in /data, and has no dump command for it.
 const serverImage = "neo4j"
+
+// imageVolumeName matches the end of the name of an imageVolume.
+var imageVolumeName = regexp.MustCompile(`\w\.data\b`)
 
 // unusedPath is where a service with the attribute "unused" has an anonymous volume that it never writes.
 const unusedPath = "/unused"
