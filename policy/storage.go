@@ -343,6 +343,9 @@ func (s Storage) joined(after *swarm.Stack, old, now swarm.Service) []swarm.Risk
 		if writer != "" {
 			text := fmt.Sprintf("%s would mount volume %s at %s, which %s can also write to: if both have a file with the same name, only the newer one is kept, and nothing may be copied into a volume that already holds data",
 				now.Name, id, mount.Target, writer)
+			if former := old.Task.CoverOf(mount.Target).Mount; former != nil && former.Implicit != 0 {
+				text += fmt.Sprintf(" or is on another node, so %s may lose sight of its data in volume %s", now.Name, s.name(after.Name, *former))
+			}
 			why = append(why, riskTo(swarm.RiskMergedData, after.Name, old.Name, mount, text))
 		}
 	}

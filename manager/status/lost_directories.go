@@ -172,6 +172,9 @@ func (s Snapshot) lostDirectoryProblem(content *swarm.Stack, service swarm.Servi
 		commands = append(commands, fmt.Sprintf("gitswarm volume abandon %s --node %s", shellwords.Quote(dir), s.nodeArgument(task.DataNode)))
 	}
 	obstacle, remedies := s.directoryObstacle(task)
+	if !s.there(task.DataNode) { // otherwise a restore would go to that node, which cannot run the service
+		remedies = append(remedies, s.directoryRestores(task.Service.Stack(), task.DataNode, paths...)...)
+	}
 	where := cmp.Or(strings.Join(paths, " and "), "a host directory")
 	return Problem{
 		Code: codeHostDirectoryUnavailable, Subject: string(task.Service.Stack()), Service: task.Service,
@@ -179,7 +182,6 @@ func (s Snapshot) lostDirectoryProblem(content *swarm.Stack, service swarm.Servi
 		Since: s.node(task.DataNode).Since, Cause: s.lostNodeCause(task.DataNode),
 		Advice: &Advice{slices.Concat(
 			remedies,
-			s.directoryRestores(task.Service.Stack(), task.DataNode, paths...),
 			[]Option{{Kind: "restore", Text: "Copy your own backup of the files to another node" + thenRename}},
 			s.adoptOptions(service, task),
 			[]Option{newOption("release", "As a last resort, start with an EMPTY directory", commandOnly(strings.Join(commands, " && ")))},
