@@ -269,7 +269,7 @@ var problemScenarios = map[status.Code]problemScenario{
 	}),
 	"data-unprotected": always(func(c *problemCluster) {
 		c.keepStandby(0)
-		c.task(0).Status.Stray = swarm.StrayData{Path: "/var/lib/db", Database: true}
+		c.task(0).Status.Stray = swarm.StrayData{Path: "/var/lib/db", Layer: true, Database: true}
 	}),
 	"data-outside-volumes": always(func(c *problemCluster) {
 		c.keepStandby(0)

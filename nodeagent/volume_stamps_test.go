@@ -166,6 +166,8 @@ func (c volumeDiskCopies) ReportVolumes() (swarm.VolumeReport, error) { return c
 
 func (volumeDiskCopies) FirstWrites() <-chan struct{} { return nil }
 
+func (volumeDiskCopies) HiddenFile(swarm.TaskID) swarm.HiddenFile { return swarm.HiddenFile{} }
+
 func (c volumeDiskCopies) StandbyDir() string { return c.disk.StandbyDir() }
 
 func (c volumeDiskCopies) VolumePath(id swarm.VolumeID) (string, error) { return c.disk.VolumePath(id) }
