@@ -26,6 +26,7 @@ var (
 		volumeCopies
 		asideReader
 		usageMeter
+		postgresFinder
 		imageStore
 		blobStore
 		leaseEnforcer
@@ -50,6 +51,8 @@ type extendedRuntime struct {
 	leases leaseEnforcer
 	aside  asideReader
 	meter  usageMeter
+
+	postgres postgresFinder
 }
 
 func extendRuntime(r Runtime) extendedRuntime {
@@ -58,7 +61,7 @@ func extendRuntime(r Runtime) extendedRuntime {
 		extend[containerExtras](r, m), extend[directoryStore](r, m), extend[containerHost](r, m), extend[volumeStore](r, m),
 		extend[seedStore](r, m),
 		extend[volumeCopies](r, nil), extend[imageStore](r, nil), extend[blobStore](r, nil), extend[leaseEnforcer](r, nil),
-		extend[asideReader](r, nil), extend[usageMeter](r, nil),
+		extend[asideReader](r, nil), extend[usageMeter](r, nil), extend[postgresFinder](r, nil),
 	}
 }
 

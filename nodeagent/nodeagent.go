@@ -126,10 +126,11 @@ type Agent struct {
 	syncs    volumeSyncs
 	images   imageMeter
 
-	life    context.Context // of Run
-	working sync.WaitGroup  // goroutines other than workers
-	running sync.WaitGroup  // workers
-	writers sync.Mutex      // makes checking for other writers and starting one atomic; taken before mu
+	life     context.Context                    // of Run
+	working  sync.WaitGroup                     // goroutines other than workers
+	running  sync.WaitGroup                     // workers
+	writers  sync.Mutex                         // makes checking for other writers and starting one atomic; taken before mu
+	embedded map[swarm.ServiceID]embeddedServer // guarded by writers
 
 	mu      sync.Mutex
 	held    wire.Held

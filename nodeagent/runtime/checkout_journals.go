@@ -22,9 +22,11 @@ import (
 // journalsKeptFile is in the directory of a container that has ended, once its volumes have its journals.
 const journalsKeptFile = "journals-kept"
 
+// databaseOf tells containers apart by their start, because a task gets a new one after a reboot.
 func (p paths) databaseOf(cid string, c claim) checkout.Database {
 	dir, _ := p.dirOf(c)
-	return checkout.Database{Dir: dir, Subpath: c.Part.Subpath, Container: cid, Name: filepath.Base(c.Target)}
+	container := fmt.Sprintf("%s %d", cid, p.startedAt(cid).UnixNano())
+	return checkout.Database{Dir: dir, Subpath: c.Part.Subpath, Container: container, Name: filepath.Base(c.Target)}
 }
 
 // keepJournals copies the journals of a claim from a container that has not run since the given time. It leaves

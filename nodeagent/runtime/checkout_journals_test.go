@@ -48,6 +48,16 @@ func TestTheJournalOfASingleDatabaseFileFollowsIt(t *testing.T) {
 	inside(t, second.ID, "[ $(stat -c %u /db.json-wal) = 1000 ] && echo more >>/db.json-wal")
 	stop(second)
 	s.remove(first)
+	for _, dir := range []string{filepath.Join(s.r.dir(containerID(second.ID)), journalsKeptFile), filepath.Join(s.r.volumeDirOf(volume), "journals")} {
+		if err := os.RemoveAll(dir); err != nil { // as if it had ended in a power cut
+			t.Fatal(err)
+		}
+	}
+	s.remove(second)
+	if err := s.r.Create(t.Context(), second); err != nil { // the task's next container never starts
+		t.Fatal(err)
+	}
+	s.remove(second)
 	third := s.start("2")
 	s.sees(third, "/db.json-wal", "frozen last more")
 	inside(t, third.ID, "rm /db.json-wal")

@@ -21,8 +21,8 @@ const (
 )
 
 // startedAt returns the time at which Start was called for the container, or the zero time.
-func (r *Runtime) startedAt(cid string) time.Time {
-	data, err := os.ReadFile(filepath.Join(r.dir(cid), startedFile))
+func (p paths) startedAt(cid string) time.Time {
+	data, err := os.ReadFile(filepath.Join(p.dir(cid), startedFile))
 	if err != nil {
 		return time.Time{}
 	}
