@@ -51,6 +51,9 @@ func (w *worker) tryExclusiveAccess() swarm.TaskID {
 	if other := w.otherServer(task, spec); other != "" {
 		return other
 	}
+	if other := w.otherEmbeddedServer(task, spec); other != "" {
+		return other
+	}
 	w.setStarting(true)
 	return ""
 }
