@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
@@ -132,7 +133,7 @@ func (m *Manager) deletable(ctx context.Context, view *store.View, all []swarm.K
 		node, _ := view.Node(volume.Node)
 		disk, _ := node.Description.Volumes.Find(volume.ID)
 		switch name, users := view.VolumeName(volume.ID), references.To(volume.ID); {
-		case request.Declared != nil && !slices.Contains(request.Declared, swarm.ServiceID(name).Name()):
+		case request.Declared != nil && !isDeclared(request.Declared, name):
 			kept = append(kept, fmt.Sprintf("%s, which the project's files do not declare", name))
 		case request.HostDir != "" && disk.Project != "" && disk.Project != request.HostDir:
 			kept = append(kept, fmt.Sprintf("%s, which was created from %s; to delete it, run `gitswarm down -v -p %s`", name, disk.Project, request.Stack))
@@ -143,6 +144,14 @@ func (m *Manager) deletable(ctx context.Context, view *store.View, all []swarm.K
 		}
 	}
 	return volumes, kept
+}
+
+// isDeclared reports whether a list like DownRequest.Declared covers a volume.
+func isDeclared(declared []string, volume swarm.VolumeID) bool {
+	name := swarm.ServiceID(volume).Name()
+	first, _ := volume.SplitSlot()
+	service, _, dotted := strings.CutLast(swarm.ServiceID(first).Name(), ".")
+	return slices.Contains(declared, name) || dotted && slices.Contains(declared, service+".*")
 }
 
 func (m *Manager) deleteVolumes(ctx context.Context, volumes []swarm.KeptVolume, purge bool, by string) error {

@@ -32,3 +32,15 @@ func TestDownDeletesOnlyVolumesThatTheProjectDeclaredAndCreated(t *testing.T) {
 		}
 	}
 }
+
+func TestDownDeletesTheAnonymousVolumesOfTheProjectsServices(t *testing.T) {
+	s := siteWithSettings(t)
+	s.reportVolumes("n1", swarm.VolumeReport{Copies: []swarm.VolumeCopy{
+		{ID: "app/db"}, {ID: "app/db.var-lib-mysql"}, {ID: "app/db.var-lib-mysql.2"}, {ID: "app/other.data"},
+	}})
+	view := s.config.Store.View()
+	volumes, kept := s.manager.deletable(t.Context(), view, volumesOnDisk(view, "app"), control.DownRequest{Declared: []string{"db.*"}})
+	if len(volumes) != 2 || volumes[0].ID != "app/db.var-lib-mysql" || volumes[1].ID != "app/db.var-lib-mysql.2" {
+		t.Errorf("deletes %v and keeps %q, want it to delete the volumes of both replicas of db", volumes, kept)
+	}
+}

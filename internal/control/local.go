@@ -47,7 +47,7 @@ type DownRequest struct {
 	Volumes bool   `json:"volumes,omitempty" doc:"also delete the stack's volumes and keys"`
 
 	Purge    bool     `json:"purge,omitempty" doc:"delete the data of the volumes at once, instead of setting it aside for a day"`
-	Declared []string `json:"declared,omitzero" required:"false" maxItems:"10000" doc:"if present, only volumes with these names are deleted"`
+	Declared []string `json:"declared,omitzero" required:"false" maxItems:"10000" doc:"if present, only volumes with these names are deleted; SERVICE.* stands for the anonymous volumes of a service"`
 	Services []string `json:"services,omitempty" maxItems:"1000" doc:"remove only the containers of these services and of those that depend on them"`
 }
 

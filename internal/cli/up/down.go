@@ -76,6 +76,9 @@ func (p *project) declaredVolumes(ctx context.Context) ([]string, error) {
 				names = append(names, volume.Name)
 			}
 		}
+		for _, service := range loaded.Stack.Services { // which anonymous volumes it has depends on its image
+			names = append(names, service.Name+".*")
+		}
 		for _, mount := range loaded.Outline.Mounts { // an earlier version may have made it a volume
 			names = append(names, mount.Volume)
 		}

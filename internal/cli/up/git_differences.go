@@ -74,10 +74,8 @@ func (s *snapshot) mountInGit(source string, writable bool) (lines []string) {
 		return []string{shown + " becomes a volume, which starts with a copy of its files if you switch before `gitswarm down`"}
 	case !isFile && s.isDataDir(name):
 		return []string{shown + " has no files in git, so it is empty"}
-	case writable && isFile:
-		lines = []string{shown + " comes from the commit: each container gets a private copy, and writes to it end with the container → for data, mount a directory that git ignores, or a volume"}
 	case writable:
-		lines = []string{shown + " comes from the commit, and writes to it end with the container → for data, add it to .gitignore or use a volume"}
+		lines = []string{shown + " comes from the commit, and writes to it go to a volume, which lacks the files that you have not committed"}
 	default:
 		lines = []string{shown + " comes from the commit, so a saved change needs a push"}
 	}
