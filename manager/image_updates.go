@@ -71,7 +71,7 @@ func (p *planner) planRecoveryPoints(ctx context.Context, stack reconciler.View,
 	for _, point := range points {
 		steps = append(steps, swarm.Step{Verb: swarm.Adjust, Stack: plan.Name, Why: point.Describe()})
 		for _, service := range stoppedFor(point, stack.Record.Name, stack.Healthy.WithoutPreStart()) {
-			why := "while the files of volume " + point.Shown() + " are archived; it then starts again"
+			why := "while the files of volume " + point.Name.Shown() + " are archived; it then starts again"
 			steps = append(steps, swarm.Step{Verb: swarm.Stop, Stack: plan.Name, Service: service, Why: why})
 		}
 	}

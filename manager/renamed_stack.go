@@ -189,7 +189,8 @@ func (r *renderer) storeRenamed(ctx context.Context, digest swarm.Digest, from, 
 	return r.put(ctx, &stack)
 }
 
-// formerVolumes returns the volumes of the stack that a new one continues, sorted.
+// formerVolumes returns the volumes of the stack that a new one continues, sorted. Host directories are not
+// among them: their IDs follow from the stack's name, so a transferred name would hide the directory behind its old ID.
 func (c *candidate) formerVolumes(view *store.View) (ids []swarm.VolumeID) {
 	if c.former == "" {
 		return nil
@@ -210,7 +211,7 @@ func (c *candidate) formerVolumes(view *store.View) (ids []swarm.VolumeID) {
 	}
 	slices.Sort(ids)
 	return slices.DeleteFunc(slices.Compact(ids), func(id swarm.VolumeID) bool {
-		return view.VolumeOwner(id) != c.former || hostdir.IsVolume(id) // a host directory's ID follows its stack's name
+		return view.VolumeOwner(id) != c.former || hostdir.IsVolume(id)
 	})
 }
 

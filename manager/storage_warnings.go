@@ -38,7 +38,9 @@ func (c *candidate) warnOfSplitData(view *store.View) {
 // writer of its data, and "" otherwise.
 func scaleWarning(before *swarm.Stack, service swarm.Service) string {
 	old, _ := before.Service(service.Name)
-	if _, singleWriter := old.WritesAlone(); !singleWriter || service.Replicas <= 1 && !service.Mode.PerNode() {
+	_, singleWriter := old.WritesAlone()
+	singleWriter = singleWriter || old.Replicas <= 1 && !old.Mode.PerNode() && len(old.Task.ImplicitVolumes()) > 0
+	if !singleWriter || service.Replicas <= 1 && !service.Mode.PerNode() {
 		return ""
 	}
 	return singlewriter.SplitWarning(&service)

@@ -43,6 +43,12 @@ func NeedsOwnNode(service *swarm.Service) bool {
 // SplitWarning returns a warning if the replicas that a service gains would start with empty data, although
 // nothing says that the application replicates it. The service has had one replica so far.
 func SplitWarning(service *swarm.Service) string {
+	server, _ := dbserver.Of(service)
+	isImplicit := func(m swarm.Mount) bool { return m.Implicit != 0 }
+	if at := slices.IndexFunc(server.Data, isImplicit); at >= 0 && service.Quorum == "" {
+		return fmt.Sprintf("each replica of %[1]s has its own anonymous volume, so new ones start with an EMPTY %[2]s and serve under the same name; "+
+			"keep one replica of %[1]s unless %[3]s is set up to replicate its data", service.Name, server.Data[at].Target, server.Product)
+	}
 	single := *service
 	single.Mode, single.Replicas = swarm.Replicated, 1
 	mount, alone := single.WritesAlone()

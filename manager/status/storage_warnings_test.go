@@ -62,3 +62,19 @@ func TestSeparateCopiesOfASharedVolumeAreReported(t *testing.T) {
 		t.Errorf("got %v, want a warning that the new replica starts empty", got)
 	}
 }
+
+func TestScalingADatabaseInItsImagesVolumeNeedsConfirmation(t *testing.T) {
+	for _, tt := range []struct {
+		image, dir string
+		warnings   int
+	}{{"postgres:17", "/var/lib/postgresql/data", 1}, {"redis:8", "/data", 1}, {"example/web:1", "/data", 0}} {
+		service := swarm.Service{Name: "app", Mode: swarm.Replicated, Replicas: 1, Task: swarm.TaskSpec{Image: tt.image}}
+		service.Image.Volumes = []string{tt.dir}
+		stack := swarm.Stack{Name: "shop", Services: []swarm.Service{service}}.WithImplicitVolumes()
+		s := Snapshot{Content: func(swarm.Digest) (*swarm.Stack, bool) { return &stack, true }}
+		got := s.ScaleWarnings(swarm.StackRecord{Name: "shop", Accepted: swarm.Rendered{Content: "v1"}}, map[string]int{"app": 2})
+		if len(got) != tt.warnings || len(got) > 0 && !strings.Contains(got[0].Text, "EMPTY "+tt.dir) {
+			t.Errorf("%s: got %v, want %d warnings about the empty directory", tt.image, got, tt.warnings)
+		}
+	}
+}

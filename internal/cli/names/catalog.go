@@ -109,7 +109,9 @@ func (c *catalog) fetch(ctx context.Context, k kind) error {
 			switch k {
 			case volume, network:
 				o.id, o.alias = item.StoredAs, dockerName(o.name)
-				if dir, isHost := hostdir.PathOf(swarm.VolumeID(o.name)); isHost {
+				dir, isHost := hostdir.PathOf(swarm.VolumeID(o.name))
+				isBackup := item.Volume != "" // it may be from before the stack was renamed, so a volume keeps its path
+				if isHost && (!isBackup || !slices.ContainsFunc(objects, func(v object) bool { return v.alias == dir })) {
 					o.alias = dir
 				}
 			case node:

@@ -40,6 +40,7 @@ func (g *BackupGate) RecoveryPoints(ctx context.Context, view *store.View, stack
 		return len(kept) == 0 // there is no data to back up, and placement holds a service that needs a restore
 	})
 	for i, p := range points {
+		points[i].Name = view.VolumeName(p.Volume)
 		points[i].Free = p.continuous && isCovered(view.DataState(p.Volume), now)
 	}
 	return points, err
@@ -53,7 +54,7 @@ func pointsFor(view *store.View, record *swarm.StackRecord, content *swarm.Stack
 	cluster, _ := view.Cluster()
 	for _, policy := range backuppolicy.Of(&cluster.Settings, record, content.Services) {
 		if policy.RecoveryPoints && slices.Contains(affected, policy.Volume) {
-			points = append(points, pointOf(record.Name, view.VolumeName(policy.Volume), policy, reason))
+			points = append(points, pointOf(record.Name, policy, reason))
 		}
 	}
 	return points

@@ -1,7 +1,6 @@
 package recoverypoint
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -26,29 +25,26 @@ const (
 // Point is a recovery point that a rollout needs.
 type Point struct {
 	Volume  swarm.VolumeID
+	Name    swarm.VolumeID  // what users call the volume; differs from Volume after a rename
 	Service swarm.ServiceID // whose x-gitswarm.backup can turn it off
 	Reason  Reason
 	Free    bool // a continuous backup that works goes on during the rollout, so no other is needed
 
-	name       swarm.VolumeID // differs from Volume after a rename
 	continuous bool
 }
 
-// Shown returns the volume's name for messages.
-func (p Point) Shown() string { return cmp.Or(p.name, p.Volume).Shown() }
-
-func pointOf(stack swarm.StackName, name swarm.VolumeID, policy backuppolicy.Policy, reason Reason) Point {
+func pointOf(stack swarm.StackName, policy backuppolicy.Policy, reason Reason) Point {
 	return Point{
-		Volume: policy.Volume, name: name, Service: swarm.NewServiceID(stack, policy.Name), Reason: reason, continuous: policy.Backup.Continuous > 0,
+		Volume: policy.Volume, Service: swarm.NewServiceID(stack, policy.Name), Reason: reason, continuous: policy.Backup.Continuous > 0,
 	}
 }
 
 // Describe returns the point as a step of a plan.
 func (p Point) Describe() string {
 	if p.Free {
-		return "volume " + p.Shown() + " has a recovery point before the " + string(p.Reason) + " in its continuous backup"
+		return "volume " + p.Name.Shown() + " has a recovery point before the " + string(p.Reason) + " in its continuous backup"
 	}
-	return "volume " + p.Shown() + " is backed up before the " + string(p.Reason)
+	return "volume " + p.Name.Shown() + " is backed up before the " + string(p.Reason)
 }
 
 // AwaitsBackup reports whether a stack has a rollout that has changed nothing yet, or Continues, and is not a
@@ -105,11 +101,11 @@ func BackupStep(points []Point, backups []swarm.Backup, began, now time.Time) (w
 }
 
 func backingUp(p Point) string {
-	return "backing up volume " + p.Shown() + " before the " + string(p.Reason)
+	return "backing up volume " + p.Name.Shown() + " before the " + string(p.Reason)
 }
 
 // BackupFailed explains why a rollout is held.
 func BackupFailed(p Point, detail string) string {
 	return fmt.Sprintf("the backup of volume %[1]s before the %[2]s failed (%[3]s). Run `gitswarm volume backup %[1]s`, "+
-		"or set before_migrations: false in x-gitswarm.backup of %[4]s to deploy without it", p.Shown(), p.Reason, detail, p.Service)
+		"or set before_migrations: false in x-gitswarm.backup of %[4]s to deploy without it", p.Name.Shown(), p.Reason, detail, p.Service)
 }

@@ -2,6 +2,7 @@ package recoverypoint
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -62,5 +63,13 @@ func TestRolloutNeedsARecentBackupOfEveryVolume(t *testing.T) {
 		if (wait != "") != c.waits || next.Volume != c.start {
 			t.Errorf("%s: waits for %q and starts %q", name, wait, next.Volume)
 		}
+	}
+}
+
+func TestARenamedVolumeIsCalledByItsCurrentName(t *testing.T) {
+	point := Point{Volume: "shop/former", Name: "store/data", Reason: Migration}
+	wait, _ := BackupStep([]Point{point}, nil, start, start)
+	for _, text := range []string{point.Describe(), wait, BackupFailed(point, "exit 1")} {
+		expect(t, strings.Contains(text, "store/data") && !strings.Contains(text, "former"), true)
 	}
 }
