@@ -25,6 +25,8 @@ var ignoredFields = []string{
 
 	"Services.BackupOptOut", // plans describe its effect; see TestPlanDescribesBackupAndStandbyChanges
 
+	"Volumes.Implicit", "Dir", // they determine implicit mounts, and plans describe those
+
 	"Exposed", "Services.Env", "Services.SealedRest", // describe other fields
 
 	"Services.UnsetEnv", "Services.Image.Env", // together they determine Services.Task.UnsetEnv

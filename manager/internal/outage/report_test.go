@@ -70,9 +70,9 @@ func TestBackupOfAnotherReplicaDoesNotCount(t *testing.T) {
 	}
 }
 
-func TestDataOutsideNamedVolumesIsReported(t *testing.T) {
+func TestHostDirectoriesAndImagesWithoutACopyAreReported(t *testing.T) {
 	s := shop(swarm.Service{Name: "db", Task: swarm.TaskSpec{Mounts: []swarm.Mount{
-		{Kind: swarm.MountVolume, Target: "/data"}, {Kind: swarm.MountBind, Source: "/srv/db"}, {Kind: swarm.MountBind, Source: "/srv/ro", ReadOnly: true},
+		{Kind: swarm.MountBind, Source: "/srv/db"}, {Kind: swarm.MountBind, Source: "/srv/ro", ReadOnly: true},
 	}}})
 	users := []swarm.ServiceID{"shop/db"}
 	s.Images = []swarm.ClusterImage{
@@ -84,7 +84,7 @@ func TestDataOutsideNamedVolumesIsReported(t *testing.T) {
 	for _, d := range without(s, "w1").Data {
 		got = append(got, d.Name+" "+string(d.Recovery))
 	}
-	if want := []string{"shop/db.1:/data none", "shop/db.1:/srv/db none", "pushed none", "built rebuild"}; !slices.Equal(got, want) {
+	if want := []string{"shop/db.1:/srv/db none", "pushed none", "built rebuild"}; !slices.Equal(got, want) {
 		t.Errorf("data = %q, want %q", got, want)
 	}
 }
