@@ -2,6 +2,7 @@ package reconciler
 
 import (
 	"testing"
+	"time"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -18,11 +19,13 @@ func TestPerReplicaStepWaitsForTheWriterOfAnAnonymousVolume(t *testing.T) {
 }
 
 func TestRebalanceLeavesAnonymousDataWhereItIs(t *testing.T) {
-	stack := &swarm.Stack{Services: []swarm.Service{
-		{Name: "db", Mode: swarm.Replicated, Image: swarm.ImageFacts{Volumes: []string{"/data"}}},
-		{Name: "web", Mode: swarm.Replicated, Image: swarm.ImageFacts{Volumes: []string{"/tmp"}}},
-	}}
-	if got := Movable(new(stack.WithImplicitVolumes())); len(got) != 1 || got[0] != "web" {
-		t.Errorf("%v can be moved, want only web", got)
+	def := swarm.Service{Name: "db", Mode: swarm.Replicated, Image: swarm.ImageFacts{Volumes: []string{"/data"}}}
+	want := &swarm.Stack{Services: []swarm.Service{def}}.WithImplicitVolumes().Services[0]
+	for writes, moves := range map[swarm.Writes]bool{{}: false, {Examined: true, Written: 1}: false, {Examined: true}: true} {
+		running := swarm.Task{Status: swarm.TaskStatus{State: swarm.TaskHealthy, Started: time.Unix(1, 0), Writes: writes}}
+		sv := &service{want: want, replicas: []*replica{{tasks: []*task{{Task: running}}}}}
+		if got := sv.isStateless(); got != moves {
+			t.Errorf("with %+v, the replica can be moved: %t", writes, got)
+		}
 	}
 }

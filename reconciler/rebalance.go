@@ -43,11 +43,17 @@ func (s *step) rebalance() {
 	s.decision.Rebalanced = true
 }
 
+// isStateless reports whether a service's replicas can move without leaving data behind.
+func (sv *service) isStateless() bool {
+	hasData := func(t *task) bool { return t.Status.State.Live() && hasImplicitData(sv.want, t.Task) }
+	return spread.Stateless(sv.want) && !slices.ContainsFunc(sv.replicas, func(r *replica) bool { return slices.ContainsFunc(r.tasks, hasData) })
+}
+
 // nextMove returns the replica that moves next, and the node that it moves to; where
 // there is none, a move that failed lately, if that is why.
 func (s *judgement) nextMove() (next *replica, to swarm.NodeID, failed *task) {
 	for _, sv := range s.services {
-		if sv.want == nil || sv.ends || !spread.Stateless(sv.want) {
+		if sv.want == nil || sv.ends || !sv.isStateless() {
 			continue
 		}
 		requested := sv.want.Rebalance || s.view.Record.Rebalance

@@ -7,9 +7,10 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// Stateless reports whether a service's replicas can change nodes without leaving data behind.
+// Stateless reports whether a service's replicas can change nodes without leaving data behind, as long as
+// nothing has written to their implicit volumes. The caller must check that.
 func Stateless(service *swarm.Service) bool {
-	named := slices.ContainsFunc(service.Task.Mounts, func(m swarm.Mount) bool { return m.Kind == swarm.MountVolume && m.Source != "" })
+	named := slices.ContainsFunc(service.Task.Mounts, swarm.Mount.Named)
 	return service.Mode == swarm.Replicated && !named && !service.WritesFolders()
 }
 

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/quorum"
-	"github.com/gitswarm/gitswarm/internal/spread"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -116,7 +115,7 @@ func (p *placedSet) risk() (risk, bool) {
 
 // needsMajority reports whether the replicas are, or may be, the members of a cluster. Replicas with
 // data of their own are no substitute for each other.
-func (p *placedSet) needsMajority() bool { return p.Group || !spread.Stateless(p.replicas[0].service) }
+func (p *placedSet) needsMajority() bool { return p.Group || !p.isStateless(p.replicas[0].service) }
 
 // tolerance returns how many replicas the set can lose at once.
 func (p *placedSet) tolerance() int {
