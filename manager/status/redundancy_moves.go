@@ -229,6 +229,12 @@ func (p *placedSet) couldRun(replica placedReplica, to *swarm.Node) bool {
 	return (limit == 0 || there < limit) && p.room.fits(replica.service, to) && !p.hasVolumeOn(replica, to)
 }
 
+// isStateless reports whether a service's replicas can move without leaving data behind.
+func (p *placedSet) isStateless(service *swarm.Service) bool {
+	hasData := func(r placedReplica) bool { return r.service.Name == service.Name && p.hasVolumeHere(r) }
+	return spread.Stateless(service) && !slices.ContainsFunc(p.replicas, hasData)
+}
+
 func (p *placedSet) hasVolumeHere(replica placedReplica) bool {
 	return p.hasVolumeOn(replica, replica.node)
 }
@@ -246,7 +252,7 @@ func (p *placedSet) hasVolumeOn(replica placedReplica, node *swarm.Node) bool {
 func (p *placedSet) actionFor(m move) (next Action, note string) {
 	name := swarm.SlotName(m.service.Name, m.Slot)
 	switch {
-	case spread.Stateless(m.service):
+	case p.isStateless(m.service):
 		return commandOnly("gitswarm stack rebalance " + string(p.stack)), ""
 	case m.service.WritesFolders():
 		if note = "A move leaves data in host directories behind"; p.hasVolumeHere(m.placedReplica) {
