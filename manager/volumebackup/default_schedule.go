@@ -41,7 +41,7 @@ func (t *term) beginDefaultIfDue(ctx context.Context, s target, makers backupMak
 	}
 	s.kind, s.live = swarm.DefaultBackup, !s.policy.Dumps()
 	plan := schedule{s.policy, cron.NextBehind(t.Store.Behind())}
-	if !isDefaultDue(view, s, plan, attempts, now) || s.live && len(attempts) == 0 && !t.hasFiles(ctx, view, volume) {
+	if !t.isDefaultDue(view, s, plan, attempts, now) || s.live && len(attempts) == 0 && !t.hasFiles(ctx, view, volume) {
 		return nil, nil
 	}
 
@@ -72,7 +72,7 @@ func (t *term) beginDefaultIfDue(ctx context.Context, s target, makers backupMak
 }
 
 // isDefaultDue reports whether a volume needs a default backup, given the attempts for its present data.
-func isDefaultDue(view *store.View, s target, plan schedule, attempts []swarm.Backup, now time.Time) bool {
+func (t *term) isDefaultDue(view *store.View, s target, plan schedule, attempts []swarm.Backup, now time.Time) bool {
 	if len(attempts) == 0 {
 		return true
 	}
@@ -84,6 +84,9 @@ func isDefaultDue(view *store.View, s target, plan schedule, attempts []swarm.Ba
 	case newBucket, lostWithNode(view, last), s.policy.Dumps() && predatesUpgrade(view, s.volume, attempts),
 		s.policy.Dumps() && predatesDowngrade(view.RestoresOf(s.volume), attempts):
 		return true
+	case !s.defaulted && last.Kind == "" && last.By != "" && last.Good():
+		// Before DefaultsLevel, this policy meant backups on demand. The schedule is new, so no run was missed.
+		return !plan.next(t.began).After(now) && plan.missed(attempts, now, now)
 	case last.Live && last.Problem != "" && last.Failure == "" && !neverStarted(last):
 		return now.Sub(last.Ended) >= liveBackoff || plan.missed(attempts, now, now)
 	}

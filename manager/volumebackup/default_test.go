@@ -79,6 +79,22 @@ func TestFilesAreBackedUpOnceTheyExistAndNothingStops(t *testing.T) {
 	})
 }
 
+func TestVolumeThatWasBackedUpOnDemandJoinsTheScheduleAtItsNextTime(t *testing.T) {
+	inCluster(t, archives(), func(c *cluster) {
+		earlier := c.backUp()
+		c.stepDown()
+		earlier.Kind = "" // as release 0.5.0 recorded it
+		c.want("error", (&term{Controller: c.Controller}).put(c.Context(), earlier), nil)
+		c.skip(7*24*time.Hour + time.Hour)
+		c.Nodes = liveAgents{c.agents, 4}
+		c.lead()
+		c.skip(22 * time.Hour)
+		c.want("daily backups before midnight", c.count(swarm.DefaultBackup), 0)
+		c.skip(time.Hour)
+		c.want("daily backups after midnight", c.count(swarm.DefaultBackup), 1)
+	})
+}
+
 func TestDefaultDumpThatFailsIsReplacedByTheFiles(t *testing.T) {
 	withoutKeys(t, "mariadb:11", 4, func(c *cluster) {
 		c.advance(scheduleInterval)

@@ -99,6 +99,7 @@ type term struct {
 	contents Contents
 	users    Users
 	jobs     controller.Jobs
+	began    time.Time
 
 	restores    restoreWorkers
 	restoreSets sync.Map // the latest *restoreSet, by swarm.StackName
@@ -120,7 +121,7 @@ type term struct {
 // Lead runs scheduled and requested backups and restores until ctx is done. The next leader retries
 // an interrupted backup, and resumes or fails an interrupted restore.
 func (m *Controller) Lead(ctx context.Context, contents Contents, users Users) error {
-	t := &term{Controller: m, contents: contents, users: users, seeding: make(chan struct{}, 1)}
+	t := &term{Controller: m, contents: contents, users: users, began: m.Store.Now(), seeding: make(chan struct{}, 1)}
 	defer t.jobs.Wait()
 	if err := t.failInterrupted(ctx); err != nil {
 		return err
