@@ -126,7 +126,7 @@ func (p *Placer) wantedSteps(view *store.View, stackView reconciler.View, plan s
 		if service.Mode.PerNode() {
 			task.Node = step.Node
 		}
-		w := wantedBy(view, stackView, service, task)
+		w := wantedBy(view, stackView, service.Replica(step.Slot), task)
 		if overlaps {
 			w.Replaces = &scheduler.Replacement{Task: step.Task, Waits: fallsBack, FallsBack: fallsBack}
 			if earlier, window := t.overlapping[id], service.Update.Parallelism; window > 0 && len(earlier) >= window {
