@@ -69,6 +69,19 @@ func volumeAt(stack swarm.StackName, service swarm.Service, target string) swarm
 	return ""
 }
 
+// ofOtherReplicas continues a message about the first replica's implicit volume with those of the others.
+func (s Storage) ofOtherReplicas(stack swarm.StackName, service swarm.Service, first swarm.Mount) string {
+	var names []string
+	for slot := 2; first.Implicit != 0 && slot <= service.Replicas; slot++ {
+		own := swarm.Mount{Source: fmt.Sprint(first.Source, ".", slot)}
+		names = append(names, string(s.name(stack, own)))
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	return " (likewise for its other replicas: " + strings.Join(names, ", ") + ")"
+}
+
 // StorageRisks is HiddenData with typed results.
 func StorageRisks(before, after *swarm.Stack, storage Storage) []swarm.Risk {
 	if before == nil || after == nil {
@@ -100,7 +113,7 @@ func StorageRisks(before, after *swarm.Stack, storage Storage) []swarm.Risk {
 			if !stays {
 				text = fmt.Sprintf("service %s is removed, and no other service mounts its volume %s on %s", old.Name, id, node)
 			}
-			risk := riskTo(swarm.RiskHiddenData, before.Name, old.Name, mount, text)
+			risk := riskTo(swarm.RiskHiddenData, before.Name, old.Name, mount, text+storage.ofOtherReplicas(before.Name, old, mount))
 			if stays && elsewhere(now, mount) == "" {
 				risk.Empty = volumeAt(after.Name, now, mount.Target)
 			}

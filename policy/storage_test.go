@@ -34,6 +34,19 @@ func serviceWith(name string, spec swarm.TaskSpec) swarm.Service {
 	return swarm.Service{Name: name, Task: spec}
 }
 
+func TestRemovalNamesTheImplicitVolumeOfEachReplica(t *testing.T) {
+	implicit := volume("db.data", "/data")
+	implicit.Implicit = swarm.ImplicitImage
+	db := serviceWith("db", swarm.TaskSpec{Mounts: []swarm.Mount{implicit}})
+	db.Replicas = 3
+	why := policy.JudgeStorage(stackOf(db), stackOf(), func(swarm.VolumeID) string { return "n1" }).Why
+	for _, name := range []string{"shop/db.data ", "shop/db.data.2", "shop/db.data.3"} {
+		if !strings.Contains(why, name) {
+			t.Errorf("the question %q does not name %q", why, name)
+		}
+	}
+}
+
 func TestDataThatWouldBeLeftBehindIsAskedAbout(t *testing.T) {
 	mounts := func(mounts ...swarm.Mount) swarm.Service {
 		return serviceWith("db", swarm.TaskSpec{Mounts: mounts})
