@@ -492,6 +492,7 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.ImageFacts]("DataDir"):            continuous.Level,
 		fieldOf[swarm.VolumeCopy]("Postgres"):           continuous.Level,
 
+		fieldOf[swarm.AssignedTask]("Database"): swarm.DefaultsLevel,
 		fieldOf[swarm.AssignedTask]("Implicit"): swarm.DefaultsLevel,
 		fieldOf[swarm.Desire]("Implicit"):       swarm.DefaultsLevel,
 		fieldOf[swarm.Mount]("Implicit"):        swarm.DefaultsLevel,
