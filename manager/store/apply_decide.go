@@ -20,6 +20,9 @@ func (ch *change) decide(d Decide) error {
 	if record.Version != d.Decision.Version {
 		return fmt.Errorf("apply decision for stack %q: current version is %d, got %d: %w", name, record.Version, d.Decision.Version, ErrStale)
 	}
+	if err := ch.checkImplicitVolumes(d.Decision); err != nil {
+		return fmt.Errorf("apply decision for stack %q: %w", name, err)
+	}
 	for _, t := range d.Decision.Create {
 		if err := ch.create(t); err != nil {
 			return fmt.Errorf("apply decision for stack %q: %w", name, err)

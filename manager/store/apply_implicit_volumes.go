@@ -51,3 +51,29 @@ func (ch *change) recordImplicitVolume(t swarm.Task, id swarm.VolumeID) {
 		}
 	}
 }
+
+// checkImplicitVolumes voids a decision that places a replica away from its data. The first write to an implicit
+// volume may be recorded after the decision was taken, and it does not change the stack's version.
+func (ch *change) checkImplicitVolumes(d swarm.Decision) error {
+	placed := slices.Clone(d.Create)
+	for _, desire := range d.Desire {
+		if t, ok := ch.tasks.get(desire.Task); ok && t.Node == "" {
+			t.Node, t.Implicit = desire.Node, desire.Implicit
+			placed = append(placed, t)
+		}
+	}
+	for _, t := range placed {
+		if t.Node == "" || t.Run != nil || t.Slot == 0 {
+			continue
+		}
+		for _, mount := range t.Implicit {
+			id := swarm.VolumeID(mount.Source)
+			records := ch.copiesOf(id)
+			isHere := slices.ContainsFunc(records, func(v swarm.KeptVolume) bool { return v.Node == t.Node })
+			if !mount.Repository && !isHere && slices.ContainsFunc(records, swarm.KeptVolume.Current) {
+				return fmt.Errorf("place task %s: volume %s has data on another node: %w", t.ID, id, ErrStale)
+			}
+		}
+	}
+	return nil
+}
