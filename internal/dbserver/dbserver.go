@@ -23,6 +23,8 @@ type Server struct {
 
 	command string
 	dirs    []string // for each of Data, the directory of the files, relative to the mount point
+
+	fromGit []Files // in paths of the repository that it has written to; those are backed up as files, so Data omits them
 }
 
 // ImageOf returns the database in a service's image, or the zero value.
@@ -79,6 +81,11 @@ func (s Server) Rivals(other Server) bool {
 // addData adds the mount that holds a data directory, unless the server has it already.
 func (s *Server) addData(spec *swarm.TaskSpec, dir string) {
 	cover := spec.CoverOf(dir)
+	for _, m := range spec.RepositoryVolumes() {
+		if cover.File != nil && m.Target == cover.File.Target && !m.ReadOnly {
+			s.fromGit = append(s.fromGit, Files{Mount: m, product: s.Product, dir: path.Join("/", m.Subpath, strings.TrimPrefix(dir, cover.Target))})
+		}
+	}
 	m := cover.Mount
 	if m == nil || m.ReadOnly || m.Kind == swarm.MountTmpfs || m.Filesystem == "tmpfs" {
 		return
@@ -123,6 +130,10 @@ func (s Server) Files(stack swarm.StackName) (files []Files) {
 			host, export := shareOf(m)
 			f.storage, f.dir = "//"+host, path.Join("/", export, f.dir)
 		}
+		files = append(files, f)
+	}
+	for _, f := range s.fromGit {
+		f.storage = string(swarm.NewVolumeID(stack, f.Mount.Source))
 		files = append(files, f)
 	}
 	return files
