@@ -131,6 +131,7 @@ func loseWorker(t *testing.T, seed uint64, root string, config manager.Config) a
 
 	after, _ := played.disks()
 	want := slices.Concat(observe(p.Store.View(), library, before, played.running()), observeVolumes(victim, volumes, after, copies))
+	want = append(want, observeHostDirectories(victim, library, before)...)
 	compareOutage(t, predicted, want, true)
 	return predicted
 }
@@ -301,6 +302,18 @@ func observeVolumes(node swarm.NodeID, before, after map[place]swarm.VolumeStamp
 			}
 		}
 		facts = append(facts, fmt.Sprint("volume ", at.volume, " ", fact))
+	}
+	return facts
+}
+
+// observeHostDirectories describes the host directories that containers used on a node. Nothing copies them here.
+func observeHostDirectories(node swarm.NodeID, library *library, tasks []swarm.Task) (facts []string) {
+	for _, task := range tasks {
+		for _, mount := range library.service(task.Spec).Task.Mounts {
+			if task.Node == node && mount.Kind == swarm.MountBind {
+				facts = append(facts, fmt.Sprintf("volume %s/%s has no copy", task.Service.Stack(), strings.ReplaceAll(mount.Source, "/", "@")))
+			}
+		}
 	}
 	return facts
 }
