@@ -8,7 +8,7 @@ type UpdatePolicy struct {
 	MinAge   time.Duration `cbor:"2,keyasint,omitempty"` // counted from ImageVersion.FirstSeen
 	Interval time.Duration `cbor:"3,keyasint,omitempty"` // between registry checks; 0 selects the default
 	Commit   bool          `cbor:"4,keyasint,omitempty"` // push to the tracked branch instead of opening a pull request
-	NoBackup bool          `cbor:"5,keyasint,omitempty"` // only in revisions that release 0.5.0 has stored; it has no effect
+	NoBackup bool          `cbor:"5,keyasint,omitempty"` // roll out without backing up the stack's volumes first
 }
 
 // UpdateTrack is the largest kind of version change that an update may make.

@@ -53,7 +53,7 @@ func (c *conversion) updatePolicy(service string, keys map[string]any) swarm.Upd
 		Track:    swarm.TrackMinor,
 		MinAge:   period("min_age", 0, "a value such as 12h or 3d"),
 		Interval: period("interval", time.Minute, "a value of at least 1m, such as 6h or 1d"),
-		Commit:   is("commit", true),
+		Commit:   is("commit", true), NoBackup: is("backup", false),
 	}
 	if track := keys["track"]; track != nil {
 		policy.Track = swarm.UpdateTrack(strings.ToLower(scalar(track)))

@@ -25,9 +25,9 @@ const updatedStack = `services:
     ports: ["8080:8080"]
     volumes: [uploads:/uploads]
     deploy: {update_config: {monitor: 3s}}
-    pre_start: [{command: [sleep, 1ms]}] # a migration, so each update needs recovery points
     x-gitswarm:
       update: {%[3]s}
+      backup: {keep: 5}
   db:
     image: %[1]s/base:1
     entrypoint: [/app]
@@ -207,7 +207,7 @@ func (s *updateStory) editsThePullRequestInPlace() {
 func (s *updateStory) backsUpBeforeTheRollout() {
 	s.run("exec", "shop/db", "--", "touch", "/data/broken")
 	s.merge(1)
-	s.prints("before the migration failed", "status")
+	s.prints("before the image update failed", "status")
 	s.serves("1.2-alpine")
 	s.run("exec", "shop/db", "--", "rm", "/data/broken")
 	s.run("volume", "backup", "shop/data")

@@ -266,7 +266,7 @@ func lifecycleKeys() []Row {
 		honoured("services.*.x-gitswarm.update.min_age", "time from when the cluster first sees a version until it proposes it; default: 0"),
 		honoured("services.*.x-gitswarm.update.interval", "time between registry checks, at least 1m; default: 6h"),
 		honoured("services.*.x-gitswarm.update.commit", "if true, updates are pushed to the tracked branch without a pull request"),
-		warned("services.*.x-gitswarm.update.backup", "has no effect: volumes get a recovery point before a migration or a change of major version, unless x-gitswarm.backup.before_migrations is false"),
+		honoured("services.*.x-gitswarm.update.backup", "if false, the stack's volumes are not backed up before the image changes"),
 		honoured("services.*.x-gitswarm.reversible", "a completed job does not prevent a rollback"),
 		honoured("services.*.x-gitswarm.overlap", "with order: start-first, allows the old and new containers to write to the same volume concurrently; see [Single-writer volumes](../guides/volumes.md#single-writer-volumes)"),
 		honoured("services.*.x-gitswarm.rebalance", "replicas also move to even out the load of the nodes. By default, stateless replicas move only to stop sharing a node or zone").of("auto"),

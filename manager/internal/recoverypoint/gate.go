@@ -25,7 +25,7 @@ type Backups interface {
 // BackupPoll is how often a rollout that a BackupGate holds must be evaluated.
 const BackupPoll = 5 * time.Second
 
-// A BackupGate holds the rollout of a migration or a new major version until its RecoveryPoints exist. It
+// A BackupGate holds a rollout that may change data for good until its RecoveryPoints exist. It
 // decides from the backup records alone, so a new leader does not repeat a finished backup.
 type BackupGate struct {
 	Backups  Backups // nil if this manager makes no backups

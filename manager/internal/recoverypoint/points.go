@@ -12,6 +12,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/dbupgrade"
 	"github.com/gitswarm/gitswarm/internal/hostdir"
+	"github.com/gitswarm/gitswarm/manager/internal/imageupdate/versions"
 	"github.com/gitswarm/gitswarm/manager/internal/migration"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/status"
@@ -32,7 +33,7 @@ func (g *BackupGate) RecoveryPoints(ctx context.Context, view *store.View, stack
 	}
 	stack.Healthy, stack.Accepted = hostdir.AsVolumes(stack.Healthy), hostdir.AsVolumes(stack.Accepted)
 	points, err := g.beforeMigrations(ctx, view, stack)
-	points = append(points, beforeMajorVersions(view, stack)...)
+	points = slices.Concat(points, beforeMajorVersions(view, stack), beforeImageUpdates(view, stack))
 	slices.SortStableFunc(points, func(a, b Point) int { return cmp.Compare(a.Volume, b.Volume) })
 	points = slices.CompactFunc(points, func(a, b Point) bool { return a.Volume == b.Volume })
 	points = slices.DeleteFunc(points, func(p Point) bool {
@@ -98,6 +99,26 @@ func beforeMajorVersions(view *store.View, stack reconciler.View) []Point {
 		affected = append(affected, migration.DatabaseVolumes(stack.Record.Name, change.Service)...)
 	}
 	return ownPoints(view, stack, affected, MajorVersion)
+}
+
+// beforeImageUpdates returns the points of the volumes with x-gitswarm.backup, if a service with x-gitswarm.update
+// gets another image. It does not matter who wrote the commit, because a merge or squash does not preserve that.
+func beforeImageUpdates(view *store.View, stack reconciler.View) []Point {
+	updated := func(s swarm.Service) bool {
+		old, existed := stack.Healthy.Service(s.Name)
+		changed := existed && old.Image.Manifest != s.Image.Manifest
+		return changed && versions.Tracked(s) && !s.ImageUpdate.NoBackup
+	}
+	if !slices.ContainsFunc(stack.Accepted.Services, updated) {
+		return nil
+	}
+	var affected []swarm.VolumeID
+	for _, s := range stack.Healthy.Services {
+		if s.Backup != nil {
+			affected = append(affected, swarm.NewVolumeID(stack.Record.Name, s.Backup.Volume))
+		}
+	}
+	return ownPoints(view, stack, affected, ImageUpdate)
 }
 
 // uses reports whether a service of a stack mounts a volume or backs it up.

@@ -73,6 +73,13 @@ func TestOnlyARolloutThatMigratesWaitsForABackup(t *testing.T) {
 			}
 		}
 	}
+	asImageUpdate := func(policy swarm.UpdatePolicy) func(*reconciler.View) {
+		return func(v *reconciler.View) {
+			v.Accepted = migratingStack("1")
+			web := &v.Accepted.Services[1]
+			web.Task.Image, web.Image.Manifest, web.ImageUpdate = "web:2", "sha256:2", policy
+		}
+	}
 	for name, tt := range map[string]struct {
 		arrange func(*reconciler.View)
 		waits   bool
@@ -94,6 +101,13 @@ func TestOnlyARolloutThatMigratesWaitsForABackup(t *testing.T) {
 			asDefault("mariadb", "/var/lib/mysql")(v)
 			v.Healthy.Services[0].Image.Major, v.Accepted.Services[0].Image.Major = "10.11", "11.4"
 		}, true},
+		"an image update":      {asImageUpdate(swarm.UpdatePolicy{Track: swarm.TrackMinor}), true},
+		"update.backup: false": {asImageUpdate(swarm.UpdatePolicy{Track: swarm.TrackMinor, NoBackup: true}), false},
+		"an untracked image":   {asImageUpdate(swarm.UpdatePolicy{}), false},
+		"an image update with default backups": {func(v *reconciler.View) {
+			asImageUpdate(swarm.UpdatePolicy{Track: swarm.TrackMinor})(v)
+			asDefault("postgres:17", "/var/lib/postgresql/data")(v)
+		}, false},
 		"nothing to back up": {func(v *reconciler.View) { v.Healthy.Services = v.Healthy.Services[1:] }, false},
 		"another service":    {func(v *reconciler.View) { v.Accepted = migratingStack("1"); v.Accepted.Services[0].Spec = "new" }, false},
 		"no replicas":        {func(v *reconciler.View) { v.Accepted.Services[1].Replicas = 0 }, false},

@@ -20,6 +20,7 @@ type Reason string
 const (
 	Migration    Reason = "migration"
 	MajorVersion Reason = "change of major version"
+	ImageUpdate  Reason = "image update"
 )
 
 // Point is a recovery point that a rollout needs.
@@ -64,7 +65,7 @@ func quarantined(record swarm.StackRecord, content swarm.Digest) bool {
 }
 
 // Continues reports whether a stack's rollout would go on with replicas that an earlier one has left. It is too
-// late then for the backup before a change of major version, but not for one before a migration that has yet to run.
+// late then for the backup before a new image, but not for one before a migration that has yet to run.
 func Continues(r swarm.StackRecord) bool {
 	tookOver := r.Rollout.Phase == swarm.PhaseWaiting && !r.Rollout.Touched.IsZero()
 	halted := r.Rollout.Phase == swarm.PhasePaused || r.Rollout.Phase == swarm.PhaseFailed
