@@ -264,16 +264,9 @@ var problemScenarios = map[status.Code]problemScenario{
 		c.Volumes = append(c.Volumes, swarm.KeptVolume{ID: "shop/uploads", Node: "w2", Slots: "1"}, swarm.KeptVolume{ID: "shop/uploads", Node: "w3", Slots: "2"})
 	}),
 	"data-incomplete": always(func(c *problemCluster) { c.task(0).Status.Incomplete = "/data" }),
-	"anonymous-volume-moving": always(func(c *problemCluster) {
-		c.addTask("web", 1, "w1", swarm.TaskPrepared, time.Hour).LineageMove = &swarm.LineageMove{From: "w2", Size: 1 << 30}
-	}),
 	"data-unprotected": always(func(c *problemCluster) {
 		c.keepStandby(0)
 		c.task(0).Status.Stray = swarm.StrayData{Path: "/var/lib/db", Layer: true, Database: true}
-	}),
-	"data-outside-volumes": always(func(c *problemCluster) {
-		c.keepStandby(0)
-		c.task(0).Status.Stray = swarm.StrayData{Path: "/scratch"}
 	}),
 	"image-files-hidden": always(func(c *problemCluster) {
 		c.task(0).Status.Hidden = swarm.HiddenFile{Volume: "shop/data", Name: "site.css"}

@@ -215,7 +215,7 @@ func obedient(task swarm.Task) swarm.TaskState {
 	switch {
 	case task.Desired >= swarm.DesiredStop:
 		return swarm.TaskStopped
-	case task.Desired >= swarm.DesiredRun && !task.AwaitsLineage():
+	case task.Desired >= swarm.DesiredRun:
 		return swarm.TaskHealthy
 	}
 	return swarm.TaskPrepared

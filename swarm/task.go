@@ -149,7 +149,7 @@ type Task struct {
 	// ExclusiveLineage is set if the node must not start the task while another one of its lineage runs,
 	// see Service.WritesImplicitVolumeAlone.
 	ExclusiveLineage bool `cbor:"321,keyasint,omitempty" json:",omitempty"`
-	// LineageMove is only in tasks that release 0.5.0 has stored.
+	// LineageMove is only in tasks that release 0.5.0 has stored. One that still waits is replaced.
 	LineageMove *LineageMove `cbor:"322,keyasint,omitempty" json:",omitempty"`
 
 	// Restarts is how often restart_policy has restarted the replica since it was last deployed.

@@ -201,8 +201,7 @@ func (s *streams) RemoveStandby(ctx context.Context, node swarm.NodeID, volumes 
 	return err
 }
 
-// RetireStandby is like RemoveStandby, but the node retains usable copies for swarm.SetAsideFor. For a
-// swarm.LineageVolume, it concerns the anonymous volumes themselves, which have moved to another node.
+// RetireStandby is like RemoveStandby, but the node retains usable copies for swarm.SetAsideFor.
 func (s *streams) RetireStandby(ctx context.Context, node swarm.NodeID, volumes []swarm.VolumeID) error {
 	_, err := s.callStandby(ctx, node, volumes, swarm.SyncRequest{Action: swarm.StandbyRetire})
 	return err
