@@ -41,14 +41,7 @@ func (c *conversion) quorumGroups(stack *swarm.Stack) {
 // them opts out, or has a setting that a member cannot have, so that no file is refused for a key that it lacks.
 func (c *conversion) implyQuorums(stack *swarm.Stack) {
 	for group, names := range quorum.Implied(stack) {
-		first, _ := stack.Service(names[0])
-		excludes := func(name string) bool {
-			s, _ := stack.Service(name)
-			single := s.Backup != nil && s.Backup.Continuous > 0
-			overlaps := s.Canary.Weight > 0 || s.OrderOf(s.Update) == swarm.StartFirst && s.Replicas == 1
-			tied := s.Task.Beside() != "" && (slices.Contains(names, s.Task.Beside()) || name != first.Name && s.Task.Beside() == first.Task.Beside())
-			return c.quorumValue(name) != nil || single || overlaps || tied || stack.Awaits(name) || s.RollbackGroup != first.RollbackGroup
-		}
+		excludes := func(name string) bool { return c.quorumValue(name) != nil || !canBeMember(stack, name, names) }
 		if slices.ContainsFunc(names, excludes) {
 			continue
 		}
@@ -58,6 +51,21 @@ func (c *conversion) implyQuorums(stack *swarm.Stack) {
 			}
 		}
 	}
+}
+
+// canBeMember reports whether a service's settings allow it to form a quorum group with the given members.
+func canBeMember(stack *swarm.Stack, name string, members []string) bool {
+	s, _ := stack.Service(name)
+	first, _ := stack.Service(members[0])
+	continuous := s.Backup != nil && s.Backup.Continuous > 0
+	overlaps := s.Canary.Weight > 0 || s.OrderOf(s.Update) == swarm.StartFirst && s.Replicas == 1
+	if continuous || overlaps || stack.Awaits(name) {
+		return false
+	}
+	owner := s.Task.Beside()
+	sameOwner := name != first.Name && owner == first.Task.Beside()
+	sharesNode := owner != "" && (sameOwner || slices.Contains(members, owner))
+	return !sharesNode && s.RollbackGroup == first.RollbackGroup
 }
 
 // quorumValue returns a service's x-gitswarm.quorum, or nil.

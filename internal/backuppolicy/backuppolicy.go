@@ -54,14 +54,17 @@ func Of(settings *swarm.ClusterSettings, stack *swarm.StackRecord, services []sw
 			policies = append(policies, declared(stack.Name, s))
 		}
 	}
-	if stack.Preview == nil && !settings.Local {
+	hasDefaults := stack.Preview == nil && !settings.Local
+	if hasDefaults {
 		policies = append(policies, defaults(stack.Name, services, policies)...)
 	}
 	for i := range policies {
 		p := &policies[i]
 		optOut := optOutOf(stack.Name, services, p.Volume)
-		p.RecoveryPoints = !optOut.RecoveryPoints && !p.PerNode && stack.Preview == nil && (!settings.Local || p.Backup.BeforeMigrations)
-		if p.Backup.Continuous == 0 && !optOut.Continuous && !settings.Local && canFollowLog(&p.Service) {
+		wantsPoints := hasDefaults || stack.Preview == nil && p.Backup.BeforeMigrations
+		p.RecoveryPoints = wantsPoints && !optOut.RecoveryPoints && !p.PerNode
+		logUndecided := p.Backup.Continuous == 0 && !optOut.Continuous
+		if logUndecided && !settings.Local && canFollowLog(&p.Service) {
 			p.Backup.Continuous, p.OptionalLog = Continuous, true
 		}
 	}
@@ -96,9 +99,10 @@ func declared(stack swarm.StackName, service *swarm.Service) Policy {
 	backup := *service.Backup
 	p := Policy{Service: *service, Volume: swarm.NewVolumeID(stack, backup.Volume), Declared: true}
 	p.Backup, p.Automatic = &backup, backup.Schedule == "" && !backup.Dumps()
+	hasFileOptions := backup.Incremental || backup.Mask != nil || len(backup.Verify.Command) > 0
 	if backup.Continuous > 0 {
 		backup.Type = swarm.Postgres
-	} else if p.Automatic && !backup.Incremental && backup.Mask == nil && len(backup.Verify.Command) == 0 { // those were written for files
+	} else if p.Automatic && !hasFileOptions {
 		backup.Type = DumpType(stack, service, p.Volume)
 	}
 	backup.Schedule = cmp.Or(backup.Schedule, Schedule)
@@ -188,7 +192,9 @@ func MainUser(stack swarm.StackName, services []swarm.Service, volume swarm.Volu
 func ends(s *swarm.Service) bool { return s.Mode.Job() || s.Schedule.Line != "" }
 
 func single(s *swarm.Service) bool {
-	return s.Replicas <= 1 && s.Quorum == "" && s.LeaderLock == "" && !s.Mode.PerNode() && !ends(s)
+	replicated := s.Replicas > 1 || s.Mode.PerNode()
+	clustered := s.Quorum != "" || s.LeaderLock != ""
+	return !replicated && !clustered && !ends(s)
 }
 
 // DumpType returns the type of the single database server that keeps its data in a volume, or "".
@@ -206,5 +212,6 @@ func DumpType(stack swarm.StackName, service *swarm.Service, volume swarm.Volume
 func canFollowLog(s *swarm.Service) bool {
 	major, err := strconv.ParseFloat(s.Image.Major, 64)
 	recent := err != nil || major >= minContinuousVersion
-	return s.Backup.Type == swarm.Postgres && s.Backup.Target != swarm.NoBackupTarget && single(s) && recent
+	supported := s.Backup.Type == swarm.Postgres && recent && single(s)
+	return supported && s.Backup.Target != swarm.NoBackupTarget
 }

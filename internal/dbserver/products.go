@@ -97,12 +97,14 @@ func productOf(service *swarm.Service) *product {
 // isDeclaredBy reports whether an image's metadata is that of the product's server. A version variable alone is
 // not enough, because applications set one for the client that they include.
 func (p *product) isDeclaredBy(facts *swarm.ImageFacts) bool {
-	versioned := p.kind != "" && (facts.Database == p.kind || facts.Database == swarm.MariaDB && p.kind == swarm.MySQL)
+	isFork := facts.Database == swarm.MariaDB && p.kind == swarm.MySQL
+	versioned := p.kind != "" && (facts.Database == p.kind || isFork)
 	listens := slices.Contains(facts.Ports, p.port)
 	stores := slices.ContainsFunc(facts.Volumes, func(volume string) bool {
 		return slices.ContainsFunc(p.dirs, func(dir string) bool { return strings.HasPrefix(dir+"/", path.Clean(volume)+"/") })
 	})
-	return listens && stores || versioned && (listens || facts.DataDir != "")
+	serves := listens || facts.DataDir != ""
+	return listens && stores || versioned && serves
 }
 
 // repositoryOf returns a spec's image without its tag and digest.

@@ -139,11 +139,14 @@ func (r parser) volume(mounts []swarm.Mount) string {
 	names := writableVolumes(mounts)
 	named := r.text("volume")
 	for _, m := range mounts { // the image is not known yet, so any directory may be named
-		if isNamed := named != "" && (named == m.Volume || path.Clean(named) == hostdir.Path(m)); isNamed && m.Kind == swarm.MountBind && !m.ReadOnly {
+		isNamed := named != "" && (named == m.Volume || path.Clean(named) == hostdir.Path(m))
+		writableDirectory := m.Kind == swarm.MountBind && !m.ReadOnly
+		if isNamed && writableDirectory {
 			return hostdir.VolumeName(m.Source)
 		}
 	}
-	if dirs := hostdir.Data(&swarm.Service{Task: swarm.TaskSpec{Mounts: mounts}}); len(names) == 0 && named == "" && len(dirs) > 0 {
+	dirs := hostdir.Data(&swarm.Service{Task: swarm.TaskSpec{Mounts: mounts}})
+	if onlyDirectories := len(names) == 0 && len(dirs) > 0; onlyDirectories && named == "" {
 		if len(dirs) > 1 {
 			r.refuse("", "the service writes to several host directories; set volume: to one of their paths")
 		}
@@ -167,7 +170,8 @@ func (r parser) volume(mounts []swarm.Mount) string {
 // writableVolumes returns the names of the node-local volumes that are mounted read-write.
 func writableVolumes(mounts []swarm.Mount) (names []string) {
 	for _, mount := range mounts {
-		if mount.Kind == swarm.MountVolume && mount.Source != "" && !mount.ReadOnly && !slices.Contains(names, mount.Source) {
+		writable := mount.Kind == swarm.MountVolume && mount.Source != "" && !mount.ReadOnly
+		if writable && !slices.Contains(names, mount.Source) {
 			names = append(names, mount.Source)
 		}
 	}

@@ -102,7 +102,9 @@ func (m *maintenance) volumesOn(ctx context.Context, node status.Node) (volumes 
 			return other.UID == v.UID && other.Generation > v.Generation // the host was removed and added again
 		})
 		moved := v.Move != nil && v.Move.Ended != nil && v.Move.Problem == ""
-		return v.Node != node.ID || v.Dropped != nil || v.Mounts != "" || v.HostPath != "" || moved || outdated
+		gone := v.Dropped != nil || moved || outdated
+		movable := v.Mounts == "" && v.HostPath == ""
+		return v.Node != node.ID || gone || !movable
 	}), err
 }
 
@@ -169,7 +171,8 @@ func (m *maintenance) awaitMoves(ctx context.Context, node status.Node) (volumes
 func (m *maintenance) backupsOn(ctx context.Context, node status.Node) (backups []status.Backup, err error) {
 	err = m.Client.Get(ctx, "/v1/volumes/backups", nil, &backups)
 	return slices.DeleteFunc(backups, func(b status.Backup) bool {
-		return b.Node != node.ID || b.Problem != "" || b.Offsite != nil && b.Offsite.Uploaded != nil
+		uploaded := b.Offsite != nil && b.Offsite.Uploaded != nil
+		return b.Node != node.ID || b.Problem != "" || uploaded
 	}), err
 }
 
