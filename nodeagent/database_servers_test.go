@@ -45,13 +45,11 @@ func TestSecondDatabaseServerWaitsRegardlessOfAssignment(t *testing.T) {
 				running := server(first, 1, func(*swarm.AssignedTask, *swarm.TaskSpec) {})
 				n.manager.assign(swarm.Assignment{Tasks: []swarm.AssignedTask{running}})
 				n.manager.assign(swarm.Assignment{Tasks: []swarm.AssignedTask{running, server(second, 2, c.change)}})
-				time.Sleep(30 * time.Second)
-				synctest.Wait()
+				synctest.Sleep(30 * time.Second)
 				if c.waits {
 					n.is(second, "prepared, is waiting for shop/db.1.a to stop, because both write the same data")
 					n.runtime.End(first, runtime.Exit{})
-					time.Sleep(time.Second)
-					synctest.Wait()
+					synctest.Sleep(time.Second)
 				}
 				n.is(second, "healthy")
 			})

@@ -33,8 +33,7 @@ func TestASecondContainerWaitsForAnEmbeddedServer(t *testing.T) {
 				}
 				assign := func(tasks ...swarm.AssignedTask) {
 					n.manager.assign(swarm.Assignment{Tasks: tasks})
-					time.Sleep(30 * time.Second)
-					synctest.Wait()
+					synctest.Sleep(30 * time.Second)
 				}
 				assign(task(first, 1, nil))
 				assign(task(first, 1, nil), task(second, 2, c.once))

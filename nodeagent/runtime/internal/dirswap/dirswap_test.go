@@ -33,9 +33,7 @@ func onEachFileSystem(t *testing.T, test func(*testing.T, Swap)) {
 		t.Run(name, func(t *testing.T) {
 			data := t.TempDir()
 			host, err := os.MkdirTemp(parent, "dirswap")
-			if err != nil {
-				t.Skip(err)
-			}
+			must(t, err)
 			t.Cleanup(func() { must(t, os.RemoveAll(host)) })
 			s := Swap{Dir: host, Staged: filepath.Join(data, "staged"), Aside: filepath.Join(data, "aside", "1"), Work: filepath.Join(data, "work")}
 			must(t, os.MkdirAll(filepath.Join(s.Staged, dataDir), 0o750))
@@ -53,7 +51,8 @@ func expectSwapped(t *testing.T, s Swap) {
 	expectFiles(t, s.Dir, "both", lostFound, "new")
 	expectFiles(t, s.Aside, dataDir)
 	expectFiles(t, filepath.Join(s.Aside, dataDir), "both", "old")
-	content, _ := os.ReadFile(filepath.Join(s.Dir, "both"))
+	content, err := os.ReadFile(filepath.Join(s.Dir, "both"))
+	must(t, err)
 	info, err := os.Stat(s.Dir)
 	must(t, err)
 	if string(content) != s.Staged+"/_data/both" || info.Mode().Perm() != 0o750 || exists(s.Staged) || exists(s.Work) {
