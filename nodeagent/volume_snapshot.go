@@ -18,7 +18,7 @@ import (
 )
 
 // maxSnapshotPause limits how long containers are frozen for a backup. It is shorter than the limit of a standby
-// copy, because nobody has asked for this pause.
+// copy, because the user did not request this pause.
 const maxSnapshotPause = 3 * time.Second
 
 // packLive writes an archive of a volume as it was at one instant, without stopping its containers.

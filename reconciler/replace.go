@@ -317,7 +317,7 @@ func (s *changes) clear(st *replica) {
 	}
 }
 
-// rests returns the task that says where the data is of a replica that is not wanted now, or nil: an operator
+// rests returns the task that locates the data of a replica that is not wanted now, or nil: an operator
 // may scale a database to none, and back. That is data in host directories, or in anonymous volumes that its
 // node has yet to examine, and would delete with the task.
 func (s *changes) rests(st *replica) *task {

@@ -271,7 +271,7 @@ func (s *situation) failedVerification(sv *service) *failure {
 }
 
 // blameEnvironment notes that the rollback has cured none of the errors that it was meant to. After a migration
-// that says nothing about the environment, and another attempt would damage the data again once it is restored.
+// that proves nothing about the environment, and another attempt would damage the data again once it is restored.
 func (s *step) blameEnvironment() {
 	r := &s.rollout
 	cured := func(v swarm.Verification) bool { return v.Failure != "" && !v.Persists }

@@ -114,13 +114,13 @@ type Backup struct {
 	Live bool `cbor:"411,keyasint,omitempty" json:",omitempty"`
 }
 
-// BackupKind says why a backup was made. Each kind has its own retention. It is empty for a backup on a schedule
+// BackupKind records why a backup was made. Each kind has its own retention. It is empty for a backup on a schedule
 // that the Compose file sets, and for all backups from before DefaultsLevel.
 type BackupKind string
 
 // The kinds of backup.
 const (
-	DefaultBackup BackupKind = "default"        // on a schedule that nobody asked for, so it gives way to other work
+	DefaultBackup BackupKind = "default"        // on the default schedule, so it gives way to other work
 	ManualBackup  BackupKind = "manual"         // on request
 	RecoveryPoint BackupKind = "recovery-point" // before a migration or a change of major version
 )

@@ -7,12 +7,12 @@ type HiddenFile struct {
 	Which  HiddenVersion `cbor:"3,keyasint,omitempty"`
 }
 
-// HiddenVersion says where the hidden version of a file comes from.
+// HiddenVersion is the origin of the hidden version of a file.
 type HiddenVersion uint8
 
 // The origins of a hidden version.
 const (
 	HiddenImage   HiddenVersion = iota // the volume was filled from an earlier image
-	HiddenGit                          // a container has written to the file, which is no text
+	HiddenGit                          // a container has written to the file, which is binary
 	HiddenWritten                      // git's version has replaced what a container wrote
 )

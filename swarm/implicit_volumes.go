@@ -17,7 +17,7 @@ import (
 // Stored revisions and specs do not list implicit volumes, so they change no digest. A manager adds them
 // when it reads a revision (Stack.WithImplicitVolumes), and a node gets them with the task (Task.Implicit).
 
-// Implicit says why a container has an implicit volume.
+// Implicit is the reason why a container has an implicit volume.
 type Implicit uint8
 
 // The reasons. The zero value marks every other mount.

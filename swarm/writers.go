@@ -107,7 +107,7 @@ func (w Writer) imageName() string {
 	return name
 }
 
-// DatabaseImage tells a node which database a task's image has, in case the image's name does not.
+// DatabaseImage identifies the database in a task's image for its node, in case the image's name does not.
 type DatabaseImage struct {
 	Product string `cbor:"1,keyasint,omitempty"` // see dbserver.Server
 	DataDir string `cbor:"2,keyasint,omitempty"` // empty if the image does not state it

@@ -101,7 +101,7 @@ func (c *conversion) checkMember(service *swarm.Service) {
 	}
 	optOut := ""
 	if c.quorumValue(service.Name) == nil {
-		optOut = "; if this service is no member of a cluster, set x-gitswarm: {quorum: false}"
+		optOut = "; if this service is not a member of a cluster, set x-gitswarm: {quorum: false}"
 	}
 	if service.Update.Parallelism != 1 {
 		c.warnKey(service.Name, "deploy.update_config.parallelism", "has no effect: members of a quorum are replaced one at a time%s", optOut)

@@ -102,7 +102,7 @@ func (k Key) Open(file io.Reader) (contents io.Reader, encrypted bool, err error
 	return contentsReader{plain, source}, true, err
 }
 
-// sourceReader remembers a failure to read the file, which is no evidence of corruption.
+// sourceReader remembers a failure to read the file, which does not indicate corruption.
 type sourceReader struct {
 	from io.Reader
 	err  error

@@ -1,4 +1,4 @@
-// Package backuppolicy decides how each volume is backed up: as x-gitswarm.backup says, and otherwise by default.
+// Package backuppolicy decides how each volume is backed up: by x-gitswarm.backup, and otherwise by default.
 // The defaults are derived whenever they are needed and never stored, so they change no digest and also apply to
 // the stacks that an earlier release accepted. The package is pure; package volumebackup makes the backups.
 package backuppolicy
@@ -26,7 +26,7 @@ const (
 // minContinuousVersion is the first version of PostgreSQL that can limit the log which a slot retains.
 const minContinuousVersion = 13
 
-// Policy says how one volume is backed up.
+// Policy describes how one volume is backed up.
 type Policy struct {
 	// Service is the service that makes the backups. Its Backup is never nil, and has the defaults filled in.
 	swarm.Service
@@ -34,7 +34,7 @@ type Policy struct {
 
 	// Declared means that the service's x-gitswarm.backup names the volume, if only to change an option.
 	Declared bool
-	// Automatic means that nobody has chosen a method or a schedule. Such backups stop no service, give way to
+	// Automatic means that the Compose file sets no method and no schedule. Such backups stop no service, give way to
 	// other work, and copy the files if a dump does not work. Their failure is a note, not a warning.
 	Automatic bool
 	// OptionalLog means that Backup.Continuous is a default, which lapses if the server or the cluster cannot follow it.

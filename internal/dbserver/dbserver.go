@@ -1,4 +1,4 @@
-// Package dbserver recognizes database servers, and finds the files that they open. It tells a server from a
+// Package dbserver recognizes database servers, and finds the files that they open. It distinguishes a server from a
 // client in the same image by the command. It is pure: admission, placement and the nodes act on its results.
 package dbserver
 
@@ -41,7 +41,7 @@ func Of(service *swarm.Service) (Server, bool) {
 	return serverOf(productOf(service), service, ends)
 }
 
-// OfTask returns the database server that one container runs, whose command ends by itself if it is a job.
+// OfTask returns the database server that one container runs, whose command runs to completion if it is a job.
 // The name of a well-known image is enough, so the image argument may be zero.
 func OfTask(spec *swarm.TaskSpec, image swarm.DatabaseImage, job bool) (Server, bool) {
 	service := &swarm.Service{Task: *spec, Image: swarm.ImageFacts{DataDir: image.DataDir}}

@@ -11,7 +11,7 @@ import (
 )
 
 // Required reports whether a container must wait until the previous writer of its data has stopped. A
-// database server always must, whatever its Compose file says.
+// database server always must, regardless of its Compose file.
 func Required(service *swarm.Service) bool {
 	_, alone := service.WritesAlone()
 	return alone || PerReplica(service) || len(dbserver.FilesOf("", service)) > 0
@@ -41,7 +41,7 @@ func NeedsOwnNode(service *swarm.Service) bool {
 }
 
 // SplitWarning returns a warning if the replicas that a service gains would start with empty data, although
-// nothing says that the application replicates it. The service has had one replica so far.
+// nothing indicates that the application replicates it. The service has had one replica so far.
 func SplitWarning(service *swarm.Service) string {
 	server, _ := dbserver.Of(service)
 	isImplicit := func(m swarm.Mount) bool { return m.Implicit != 0 }

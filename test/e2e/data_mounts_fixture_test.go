@@ -167,7 +167,7 @@ func (m *mountTable) checkReplicas(c *cell, replicas []tableReplica) error {
 	for _, r := range replicas {
 		hasOwnData := c.perReplica && r.slot != "1"
 		if r.rows != m.rows && !hasOwnData && !c.approved {
-			return fmt.Errorf("replica %s on %s has the rows %q instead of %q, and nobody approved that", r.slot, r.host.Name, r.rows, m.rows)
+			return fmt.Errorf("replica %s on %s has the rows %q instead of %q, without an approval", r.slot, r.host.Name, r.rows, m.rows)
 		}
 	}
 	return nil
@@ -251,7 +251,7 @@ func (m *mountTable) expectVersion(version string) {
 }
 
 func (m *mountTable) expectServedOrWaiting() {
-	m.await("the rows are served, or status says why not", func(c *cell) error {
+	m.await("the rows are served, or status reports why not", func(c *cell) error {
 		problems := m.problemsOf(c)
 		explains := func(p api.Problem) bool {
 			return c.isNamedIn(p.Subject+p.Text) && strings.Contains(p.Text, m.worker.Name)
@@ -268,7 +268,7 @@ func (m *mountTable) expectServedOrWaiting() {
 }
 
 func (m *mountTable) status() (status api.Status) {
-	output, _ := m.manager.Run(m.t.Context(), "status", "-o", "json") // the exit code tells the cluster's health
+	output, _ := m.manager.Run(m.t.Context(), "status", "-o", "json") // the exit code reflects the cluster's health
 	must(m.t, json.NewDecoder(strings.NewReader(output)).Decode(&status))
 	return status
 }

@@ -51,7 +51,7 @@ var dataEvents = []struct {
 }
 
 // TestEveryMountKeepsItsRowsThroughEveryEvent crosses mountKinds with dataEvents. In each cell, the rows are served, or
-// the service waits and says why, or the user has approved a message that names the data. The rows always come back.
+// the service waits and reports why, or the user has approved a message that names the data. The rows always come back.
 func TestEveryMountKeepsItsRowsThroughEveryEvent(t *testing.T) {
 	onHosts.take(t)
 	table := &mountTable{cluster: &cluster{hosts: &hosts{}}}
@@ -113,7 +113,7 @@ func (m *mountTable) release() {
 	m.expectVersion("v1")
 }
 
-// rollback undoes a good release by command, and lets a bad one roll back by itself.
+// rollback undoes a good release by command, and lets a bad one roll back automatically.
 func (m *mountTable) rollback() {
 	m.version = "v3"
 	m.deployAll()

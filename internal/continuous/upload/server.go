@@ -9,7 +9,7 @@ import (
 // A requirement is a condition in SQL, and the error if it is false.
 type requirement struct{ condition, otherwise string }
 
-// An unsupportedError says why a server cannot have continuous backups.
+// An unsupportedError explains why a server cannot have continuous backups.
 type unsupportedError string
 
 func (e unsupportedError) Error() string { return string(e) }

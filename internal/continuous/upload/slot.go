@@ -36,7 +36,7 @@ func (s *session) advanceSlot(to continuous.LSN) error {
 }
 
 // guard drops the slot once the log that it retains before the last checkpoint takes a quarter of the space that
-// is available to it. It ends with the slot. SQL cannot read the free space, so a program's exit code tells.
+// is available to it. It ends with the slot. SQL cannot read the free space, so it uses a program's exit code.
 const guard = `DO $guard$
 DECLARE
 	excess numeric;
@@ -95,7 +95,7 @@ const readFree = "\\set free `df -Pk \"$PGDATA/pg_wal/\" | awk 'NR == 2 { print 
 
 // setLimit lets slots retain a quarter of the space that is available to them, unless the user has set a limit.
 // The setting also applies to the user's slots, so with any of those it is nine tenths. A change of less than
-// a tenth is not worth a reload. gitswarm.slot_limit repeats the value, which tells ours from the user's.
+// a tenth is not worth a reload. gitswarm.slot_limit repeats the value, to distinguish ours from the user's.
 // Before version 17, ALTER SYSTEM accepts only a name that the session knows.
 const setLimit = readFree + `SELECT 'SET gitswarm.slot_limit = ' || mb, 'ALTER SYSTEM SET gitswarm.slot_limit = ' || mb,
 		'ALTER SYSTEM SET max_slot_wal_keep_size = ' || mb, 'RESET gitswarm.slot_limit', 'SELECT pg_reload_conf()'

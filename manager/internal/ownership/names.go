@@ -90,7 +90,7 @@ func Bind(stack swarm.Stack, name swarm.StackName, resolve func(swarm.VolumeID) 
 				service.Task.Mounts[j].Source = bind(mount.Source)
 			}
 		}
-		if service.Backup != nil && !strings.HasPrefix(service.Backup.Volume, "@") { // a host directory belongs to whoever mounts it
+		if service.Backup != nil && !strings.HasPrefix(service.Backup.Volume, "@") { // a host directory belongs to any service that mounts it
 			service.Backup = new(*service.Backup)
 			service.Backup.Volume = bind(service.Backup.Volume)
 		}

@@ -92,7 +92,7 @@ func (g *BackupGate) beforeMigrations(ctx context.Context, view *store.View, sta
 	return points, nil
 }
 
-// beforeMajorVersions returns the points of the databases that convert their data by themselves, for good.
+// beforeMajorVersions returns the points of the databases that convert their data automatically, for good.
 func beforeMajorVersions(view *store.View, stack reconciler.View) []Point {
 	var affected []swarm.VolumeID
 	for _, change := range dbupgrade.Unconverted(stack.Healthy, stack.Accepted) {

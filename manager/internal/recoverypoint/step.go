@@ -29,7 +29,7 @@ type Point struct {
 	Name    swarm.VolumeID  // what users call the volume; differs from Volume after a rename
 	Service swarm.ServiceID // whose x-gitswarm.backup can turn it off
 	Reason  Reason
-	Free    bool // a continuous backup that works goes on during the rollout, so no other is needed
+	Free    bool // a continuous backup that works continues during the rollout, so no other is needed
 
 	continuous bool
 }
@@ -64,7 +64,7 @@ func quarantined(record swarm.StackRecord, content swarm.Digest) bool {
 	return slices.ContainsFunc(record.Quarantine, func(q swarm.Quarantined) bool { return q.Content == content })
 }
 
-// Continues reports whether a stack's rollout would go on with replicas that an earlier one has left. It is too
+// Continues reports whether a stack's rollout would proceed with replicas that an earlier one has left. It is too
 // late then for the backup before a new image, but not for one before a migration that has yet to run.
 func Continues(r swarm.StackRecord) bool {
 	tookOver := r.Rollout.Phase == swarm.PhaseWaiting && !r.Rollout.Touched.IsZero()

@@ -11,7 +11,7 @@ import (
 )
 
 // lateDrainMoves returns a controller that moves the implicit volumes that are first written after their node
-// was drained. Redis, for example, saves its data when it is told to stop.
+// was drained. Redis, for example, saves its data on SIGTERM.
 func (c *Controller) lateDrainMoves() controller.Controller {
 	handled := c.store.Now().Add(-time.Minute) // the previous leader may have missed one
 	reconcile := func(ctx context.Context, _ controller.Request) (time.Time, error) {

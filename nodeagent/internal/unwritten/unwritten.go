@@ -1,4 +1,4 @@
-// Package unwritten tells whether anything has written to a volume since it was filled. A volume is a
+// Package unwritten detects whether anything has written to a volume since it was filled. A volume is a
 // directory whose files are in _data.
 //
 // New, changed and deleted files and symbolic links count as writes. Owners, modes, directories, sockets,
