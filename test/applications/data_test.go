@@ -23,8 +23,8 @@ const (
 
 	dataVolumes = 5 // of all dataApplications
 
-	// patience limits each wait for the cluster.
-	patience = 5 * time.Minute
+	// waitTimeout limits each wait for the cluster.
+	waitTimeout = 5 * time.Minute
 )
 
 // dataSite is a site with the texts that it has acknowledged.
@@ -119,7 +119,7 @@ func (c *cluster) shell(t *testing.T, command string) {
 
 func (c *cluster) awaitStatus(t *testing.T, claim string, holds func(status.Status) bool) {
 	t.Helper()
-	err := lab.Poll(t.Context(), patience, claim, func() bool {
+	err := lab.Poll(t.Context(), waitTimeout, claim, func() bool {
 		time.Sleep(time.Second) // saves CPU time
 		return holds(c.status(t))
 	})
