@@ -29,9 +29,7 @@ func (r *renderer) guardServers(ctx context.Context, p *proposal) error {
 		}
 		var findings []swarm.Finding
 		for _, conflict := range conflicts {
-			f := swarm.Finding{Rule: "services." + conflict.Service + "." + conflict.Key, Class: swarm.Refused, Service: conflict.Service, Text: conflict.Text}
-			f.File, f.Line = c.place(conflict.Service, conflict.Key)
-			findings = append(findings, f)
+			findings = append(findings, conflict.Refusal(c.place))
 		}
 		if len(findings) > 0 {
 			c.refuse(swarm.ProblemLoad, findings[0].Text, findings...)

@@ -24,6 +24,13 @@ type Conflict struct {
 	Text    string
 }
 
+// Refusal returns the conflict as a finding. The function place locates a key of a service in its Compose file.
+func (c Conflict) Refusal(place func(service, key string) (file string, line int)) swarm.Finding {
+	f := swarm.Finding{Rule: "services." + c.Service + "." + c.Key, Class: swarm.Refused, Service: c.Service, Text: c.Text}
+	f.File, f.Line = place(c.Service, c.Key)
+	return f
+}
+
 type server struct {
 	dbserver.Server
 	service *swarm.Service

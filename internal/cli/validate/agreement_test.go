@@ -23,6 +23,15 @@ func routed(host string) string {
 	return "services: {web: {image: web, x-gitswarm: {http: {host: " + host + ", port: 80}}}}\n"
 }
 
+// postgres returns a stack whose services run PostgreSQL on one volume. Each is a name and further keys.
+func postgres(services ...[2]string) string {
+	text := "volumes: {data: {}}\nservices:\n"
+	for _, s := range services {
+		text += "  " + s[0] + ": {image: 'postgres:17', volumes: ['data:/var/lib/postgresql/data'], " + s[1] + "}\n"
+	}
+	return text
+}
+
 func encrypted(t *testing.T, name string) string {
 	data, err := os.ReadFile(filepath.Join("../../../gitsync/sops/testdata/encrypted", name))
 	if err != nil {
@@ -49,6 +58,20 @@ func TestValidateAgreesWithTheCluster(t *testing.T) {
 		"two stacks need a grant for one host name": {
 			files: files{"a/compose.yaml": routed("shop.example.org"), "b/compose.yaml": routed("SHOP.example.org")},
 			want:  "a/web uses the host name shop.example.org too.* grant b/web host-name shop.example.org",
+		},
+		"replicas of a database cannot share files": {
+			files:   files{"shop/compose.yaml": postgres([2]string{"db", "deploy: {replicas: 2}"})},
+			refused: true, want: "compose.yaml:3: services.db.deploy: db would run several PostgreSQL servers",
+		},
+		"nor can two services": {
+			files:   files{"shop/compose.yaml": postgres([2]string{"db"}, [2]string{"reports"})},
+			refused: true, want: "compose.yaml:4: services.reports.volumes: reports would be a second PostgreSQL server",
+		},
+		"a client may mount them": {
+			files: files{"shop/compose.yaml": postgres([2]string{"db"}, [2]string{"dump", "command: [pg_dump, -h, db]"})},
+		},
+		"members of a quorum have their own files": {
+			files: files{"shop/compose.yaml": postgres([2]string{"db", "deploy: {replicas: 3}, x-gitswarm: {quorum: true}"})},
 		},
 		"policies apply without .git": {
 			files: files{".gitswarm/policies/a.yaml": memoryLimit, "shop/compose.yaml": web}, refused: true, want: "(?m)^shop/.*\n.*memory-limit",

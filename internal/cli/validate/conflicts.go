@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/singlewriter"
 	"github.com/gitswarm/gitswarm/policy"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -82,4 +83,14 @@ func (c conflicts) claimHosts(id swarm.ServiceID, routes []swarm.Route) (taken [
 		}
 	}
 	return taken
+}
+
+// secondServers refuses the services that would open the files of another database server, as a cluster without
+// the stack does. Only a cluster can recognize a database whose image has an unknown name.
+func secondServers(stack swarm.Stack, place policy.Place) (found []swarm.Finding) {
+	servers := singlewriter.Servers{Stack: &stack, Replicas: func(s *swarm.Service) int { return s.Replicas }}
+	for _, conflict := range servers.Conflicts() {
+		found = append(found, conflict.Refusal(place))
+	}
+	return found
 }

@@ -192,7 +192,8 @@ func (v *validation) judge(ctx context.Context, tree compose.Tree, found gitsync
 	shared := newConflicts()
 	judged, err := compose.JudgeBy(ctx, compose.Limits{}, tree, projects,
 		func(stack swarm.Stack, place func(string, string) (string, int)) []swarm.Finding {
-			return slices.Concat(found.Rules.Offences(stack, time.Now(), place), ungranted(builtin, stack, place), shared.add(stack, place))
+			return slices.Concat(found.Rules.Offences(stack, time.Now(), place), ungranted(builtin, stack, place),
+				secondServers(stack, place), shared.add(stack, place))
 		})
 	if err != nil {
 		return err
