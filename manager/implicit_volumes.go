@@ -62,22 +62,6 @@ func writtenVolumes(view *store.View, stack swarm.StackName, mount swarm.Mount) 
 	return slices.DeleteFunc(view.VolumesOwnedBy(stack), func(v swarm.KeptVolume) bool { return !v.Current() || !mount.Provides(stack, v.ID) })
 }
 
-// newImplicitVolumes tells a plan's reader where the data will be that a change newly puts into anonymous volumes.
-func (c *candidate) newImplicitVolumes() (notes []swarm.Finding) {
-	for _, service := range c.stack.Services {
-		last, _ := c.before.Service(service.Name)
-		for _, mount := range service.Task.ImplicitVolumes() {
-			if slices.ContainsFunc(last.Task.ImplicitVolumes(), func(m swarm.Mount) bool { return m.Target == mount.Target }) {
-				continue
-			}
-			notes = append(notes, c.warning(service.Name, "image", fmt.Sprintf(
-				"%s is an anonymous volume, which is kept as volume %s once something writes to it; mount a tmpfs there if it is only a cache",
-				mount.Target, swarm.ImplicitVolumeName(service.Name, mount.Target))))
-		}
-	}
-	return notes
-}
-
 func (c *candidate) warning(service, key, text string) swarm.Finding {
 	file, line := c.place(service, key)
 	return swarm.Finding{Rule: "services." + service + "." + key, Class: swarm.Warned, Service: service, File: file, Line: line, Text: text}

@@ -126,10 +126,7 @@ func (c *conversion) service(from types.ServiceConfig) (swarm.Service, error) {
 	if err != nil {
 		return swarm.Service{}, err
 	}
-	c.volumeNames.Give(service, task.Mounts, func(target, text string) {
-		at, rule := c.mountPlace(from.Name, target)
-		c.warn(at, rule, from.Name, "%s", text)
-	})
+	c.volumeNames.Give(service, task.Mounts)
 	service.Task = task
 	service.Backup, service.BackupOptOut = c.backup(from, task.Mounts)
 	if err := c.readMask(from.Name, service.Backup); err != nil {

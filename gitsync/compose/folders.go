@@ -222,21 +222,19 @@ func relativeTo(dir, at string) string {
 // keptMount mounts a folder that became a volume.
 func (c *conversion) keptMount(service string, from types.ServiceVolumeConfig, folder keptFolder) swarm.Mount {
 	at, rule := c.mountPlace(service, from.Target)
-	volume, note := "volume "+folder.volume, ""
+	volume := "volume " + folder.volume
 	if folder.subpath != "" {
 		volume = "directory " + folder.subpath + " in " + volume
 	}
-	if strings.HasPrefix(relativeTo(c.project.Dir, inside(c.project.Dir, from.Source)), "..") {
-		note = "; other stacks that mount this directory get a separate volume"
-	}
+	outsideStack := strings.HasPrefix(relativeTo(c.project.Dir, inside(c.project.Dir, from.Source)), "..")
 	top := strings.TrimSuffix(strings.TrimSuffix(inside(c.project.Dir, from.Source), folder.subpath), "/")
 	switch source := strings.TrimSuffix(from.Source, "/"); {
 	case c.project.WorkTree != nil && c.isProtected(top, folder.volume):
 		c.warn(at, rule, service, "%s is %s instead of the directory itself, because backups and standby copies need a volume", source, volume)
 	case c.project.WorkTree != nil:
 		c.warn(at, rule, service, "%s stays %s, which has this project's data; after `gitswarm down --volumes`, the directory itself is mounted", source, volume)
-	default:
-		c.warn(at, rule, service, "%s has no content in git, so it becomes %s of this stack, stored on the node that first uses it%s", source, volume, note)
+	case outsideStack:
+		c.warn(at, rule, service, "%s becomes %s of this stack, so other stacks that mount this directory get a separate volume", source, volume)
 	}
 	return swarm.Mount{
 		Kind: swarm.MountVolume, Source: folder.volume, Target: path.Clean(from.Target), ReadOnly: from.ReadOnly,

@@ -20,7 +20,6 @@ var (
 	unsetVariable = regexp.MustCompile(`(?:variable|is not in git, so) (\w+)(?: is|, .* are) not set|have no default; .*?(\w+)=`)
 	missingFile   = regexp.MustCompile(`^(\S+) does not exist in the repository`)
 	onlyBuilt     = regexp.MustCompile(`^services\.([^.]+)\.(image$|build\.)`)
-	emptyDir      = regexp.MustCompile(`^(\S+) has no content in git, so it becomes volume (\S+) of this stack`)
 )
 
 // fixFindings adds the variables, files and images that the findings report as missing. It reports
@@ -100,10 +99,8 @@ func sampleContent(name string) string {
 // reports whether it wrote any.
 func (f *realFile) addScripts(loaded compose.Loaded) (added bool) {
 	dirs := map[string]string{} // keyed by volume
-	for _, finding := range loaded.Findings {
-		if empty := emptyDir.FindStringSubmatch(finding.Text); empty != nil {
-			dirs[empty[2]] = empty[1]
-		}
+	for _, volume := range loaded.Stack.Volumes {
+		dirs[volume.Name] = volume.Folder
 	}
 	for _, service := range loaded.Stack.Services {
 		if service.Task.Health == nil || len(service.Task.Health.Test) == 0 {

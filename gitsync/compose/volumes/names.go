@@ -23,7 +23,7 @@ func Rebuilt(target string) bool { return swarm.IsBuildOutput(target) }
 
 // Give assigns names to a service's anonymous volumes. If the service has several replicas, its
 // volumes stay anonymous, because each replica has its own.
-func (n *Names) Give(service swarm.Service, mounts []swarm.Mount, warn func(target, text string)) {
+func (n *Names) Give(service swarm.Service, mounts []swarm.Mount) {
 	for i, mount := range mounts {
 		if !mount.Anonymous() || mount.ReadOnly || service.Mode.Job() || Rebuilt(mount.Target) {
 			continue
@@ -37,7 +37,6 @@ func (n *Names) Give(service swarm.Service, mounts []swarm.Mount, warn func(targ
 			if n.Wanted == nil || n.Wanted(service.Name, name) {
 				n.Given = append(n.Given, swarm.Volume{Name: name})
 				mounts[i].Source = name
-				warn(mount.Target, mount.Target+" is an anonymous volume, so it becomes volume "+name+" of this stack, stored on the node that first uses it; mount a tmpfs if the data does not need to persist")
 			}
 		}
 	}
