@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/singlewriter"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -135,6 +136,26 @@ func Parts(records []swarm.KeptVolume, stack swarm.StackRecord, service swarm.Se
 		return []Part{{}}
 	}
 	return parts
+}
+
+// NodesOfPeers returns the nodes that the replica with an implicit volume cannot use, because the volume of another
+// replica is there and a node runs only one of them.
+func NodesOfPeers(id swarm.VolumeID, stack swarm.StackRecord, service swarm.Service, volumes []swarm.KeptVolume) (nodes []swarm.NodeID) {
+	first, _ := id.SplitSlot()
+	isImplicit := slices.ContainsFunc(service.Task.ImplicitVolumes(), func(m swarm.Mount) bool {
+		mounted, _ := swarm.NewVolumeID(stack.Name, m.Source).SplitSlot()
+		return mounted == first
+	})
+	if onePerNode := service.MaxPerNode == 1 || singlewriter.NeedsOwnNode(&service); !isImplicit || !onePerNode {
+		return nil
+	}
+	replicas, _ := stack.ReplicasOf(&service)
+	for _, v := range volumes {
+		if other, slot := v.ID.SplitSlot(); other == first && v.ID != id && slot <= replicas && v.Current() {
+			nodes = append(nodes, v.Node)
+		}
+	}
+	return nodes
 }
 
 // Describe returns "replica 2" or "replicas 1-3".

@@ -160,7 +160,8 @@ func (s Snapshot) roomOption(r swarm.StackRecord, v swarm.KeptVolume) (option Op
 			changed, stays := next.Service(service.Name)
 			fits := service.Fits(node) || stays && changed.Fits(node)
 			mustRun := service.Quorum != "" && !r.IsStopped() // the restore would have to stop the member that is there
-			return !fits || taken && (!canShare || mustRun || service.MaxPerNode == 1)
+			hasPeer := slices.Contains(volumeslots.NodesOfPeers(v.ID, r, service, s.Volumes), node.ID)
+			return !fits || hasPeer || taken && (!canShare || mustRun || service.MaxPerNode == 1)
 		}
 		switch {
 		case node.State == swarm.NodeDown || slices.ContainsFunc(users, refuses):

@@ -97,7 +97,7 @@ func (s Snapshot) usersOf(id swarm.VolumeID) (r swarm.StackRecord, users []swarm
 
 func mounting(stack swarm.StackName, services []swarm.Service, id swarm.VolumeID) []swarm.Service {
 	return slices.DeleteFunc(slices.Clone(services), func(service swarm.Service) bool {
-		return !slices.Contains(namedVolumes(stack, service, false), id)
+		return !slices.Contains(namedVolumes(stack, service.ReplicaWith(stack, id), false), id)
 	})
 }
 

@@ -9,7 +9,6 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/copies"
-	"github.com/gitswarm/gitswarm/internal/singlewriter"
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/internal/disruption"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
@@ -206,7 +205,8 @@ func (t *term) placeSlots(ctx context.Context, view *store.View, l layout, job *
 		}
 	}
 	if job.To == "" {
-		taken = append(taken, l.nodesOfOtherReplicas(view, job.service)...)
+		record, _ := view.Stack(l.stack)
+		taken = append(taken, volumeslots.NodesOfPeers(l.id, record, job.service, view.VolumesOwnedBy(l.stack))...)
 	}
 	stack, err := disruption.Load(ctx, view, t.contents, job.Service.Stack())
 	if err != nil {
@@ -247,23 +247,6 @@ func (t *term) placeSlots(ctx context.Context, view *store.View, l layout, job *
 		return err
 	}
 	return t.shareCopy(view, job, directories)
-}
-
-// nodesOfOtherReplicas returns the nodes that a replica with an implicit volume cannot use, because the volume
-// of another replica is there and a node runs only one of them.
-func (l layout) nodesOfOtherReplicas(view *store.View, service swarm.Service) (nodes []swarm.NodeID) {
-	if mountOf(l.stack, service, l.id).Implicit == 0 || service.MaxPerNode != 1 && !singlewriter.NeedsOwnNode(&service) {
-		return nil
-	}
-	record, _ := view.Stack(l.stack)
-	replicas, _ := record.ReplicasOf(&service)
-	first, _ := l.id.SplitSlot()
-	for _, v := range view.VolumesOwnedBy(l.stack) {
-		if id, slot := v.ID.SplitSlot(); id == first && v.ID != l.id && slot <= replicas && v.Current() {
-			nodes = append(nodes, v.Node)
-		}
-	}
-	return nodes
 }
 
 // shareCopy makes a job restore only the given directories of the copy on its node.
