@@ -169,7 +169,7 @@ func (b *bucket) copies(target string) (found []storedCopy) {
 	for _, s := range b.backups() {
 		if volume, ok := strings.CutPrefix(s.dir(), "volumes/"); ok && s.isComplete() {
 			if rows, exists := b.readArchive(strings.TrimSuffix(string(s), ".json.age") + ".tar.zst.age"); exists {
-				found = append(found, storedCopy{swarm.VolumeID(volume).Shown(), dataCopy{kind: backup, id: s.id(), place: target, rows: rows}})
+				found = append(found, storedCopy{modelName(swarm.VolumeID(volume)), dataCopy{kind: backup, id: s.id(), place: target, rows: rows}})
 			}
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	"filippo.io/age"
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/manager/api"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -272,6 +273,14 @@ type storedCopy struct {
 	dataCopy
 }
 
+// modelName returns the name under which the test knows a stored volume. A host directory goes by its path.
+func modelName(id swarm.VolumeID) string {
+	if dir, is := hostdir.PathOf(id); is {
+		return dir
+	}
+	return id.Shown()
+}
+
 // readDisk returns the copies that a node keeps as directories, even if it is off.
 func (w *world) readDisk(node string) (found []storedCopy) {
 	root := os.DirFS(filepath.Join(w.cluster.dataDir(node), "volumes"))
@@ -331,7 +340,7 @@ func (w *world) readBackups(node string) (found []storedCopy) {
 		if id := path.Base(name); id == backupTime.FindString(id) && !strings.HasPrefix(name, "_cluster/") {
 			content, _ := fs.ReadFile(root, name)
 			if rows, complete := w.rowsInNodeBackup(content); complete {
-				found = append(found, storedCopy{swarm.VolumeID(path.Dir(name)).Shown(), dataCopy{kind: backup, id: id, place: node, rows: rows}})
+				found = append(found, storedCopy{modelName(swarm.VolumeID(path.Dir(name))), dataCopy{kind: backup, id: id, place: node, rows: rows}})
 			}
 		}
 	}

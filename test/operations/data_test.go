@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/gitswarm/gitswarm/manager/api"
 )
@@ -21,6 +22,8 @@ type data struct {
 	shown    map[string]string    // the current names of renamed volumes; all else here uses their names on disk
 	authors  map[string]container // who wrote each row
 	written  int
+
+	writtenAt map[string]time.Time // by row
 
 	consents map[string]container // by container.place: the user has agreed that it is left, and that is yet to happen
 
@@ -48,7 +51,7 @@ type ledger struct {
 func newData() data {
 	return data{
 		ledgers: map[string]*ledger{}, contents: map[string][]string{}, shown: map[string]string{}, abandoned: map[hostDirectory]bool{},
-		authors: map[string]container{}, consents: map[string]container{}, removed: map[string]bool{},
+		authors: map[string]container{}, writtenAt: map[string]time.Time{}, consents: map[string]container{}, removed: map[string]bool{},
 		histories: map[string]*history{}, expected: map[string]expectation{}, permitted: map[string]expectation{},
 	}
 }
@@ -310,6 +313,7 @@ func (w *world) writeRow(c container) {
 		return // the container has just ended, so the row was not acknowledged
 	}
 	w.cluster.noteWrite(c.node)
+	w.data.writtenAt[row] = time.Now().Truncate(time.Microsecond) // as the CLI prints times
 	delete(w.data.abandoned, hostDirectory{c.volume, c.node})
 	l := w.data.ledgers[c.identity()]
 	if l == nil {

@@ -22,6 +22,7 @@ var copyOperations = []operation{
 	{4, multiNode, "gitswarm volume backup {protected}"},
 	{6, multiNode, "gitswarm volume restore {restorable}"},
 	{2, multiNode, "gitswarm volume restore {restorable} BACKUP"},
+	{4, multiNode, "gitswarm volume restore {restorable-directory}"},
 	{6, multiNode, "gitswarm volume restore {protected|lost|set-aside} COPY{1|2|3|4}"},
 	{2, multiNode, "gitswarm backup download {=restorable} -o FILE\ngitswarm volume restore {=restorable} --file FILE"},
 	{1, multiNode, "gitswarm volume open {restorable} -- /busybox ls /data"},
@@ -122,6 +123,8 @@ func (g *generator) fromCopies(kind string) (list []string) {
 			list = append(list, h.node)
 		case kind == "lost-directory" && strings.HasPrefix(files, "/") && slices.Contains(g.down, h.node):
 			list = append(list, files+" --node "+h.node)
+		case kind == "restorable-directory" && strings.HasPrefix(files, "/") && len(copies.ofKind(backup)) > 0:
+			list = append(list, files)
 		case strings.HasPrefix(files, "/"):
 		case kind == "lost" && g.isLost(files), kind == "protected" && len(copies.ofKind(inPlace).on(h.node)) > 0 && !g.isLost(files),
 			kind == "restorable" && len(copies.ofKind(backup)) > 0, kind == "set-aside" && len(copies.ofKind(aside)) > 0:

@@ -395,7 +395,7 @@ func (g *generator) value(kind string) string {
 				list = append(list, c.service())
 			}
 		}
-	case "set-aside", "data-node", "down", "lost", "protected", "restorable", "lost-directory", "left-behind", "staged", "target", "spare-bucket":
+	case "set-aside", "data-node", "down", "lost", "protected", "restorable", "restorable-directory", "lost-directory", "left-behind", "staged", "target", "spare-bucket":
 		list = g.fromCopies(kind)
 	case "volume", "backed-up":
 		list = slices.DeleteFunc(g.volumes(), func(string) bool { return kind == "backed-up" && len(g.fromCopies("restorable")) == 0 })

@@ -37,6 +37,7 @@ func (w *world) powerOff(node string) {
 			w.data.permitted[files] = expectation{"copy of failover", "an automatic failover uses the standby copy", copies}
 		}
 	}
+	w.losses[node]++
 	w.counts["nodes that lost power"]++
 	w.awaitNode(node, swarm.NodeDown)
 }
@@ -51,6 +52,7 @@ func (w *world) reboot(node string) {
 	time.Sleep(time.Second)
 	w.cluster.powerOn(node)
 	time.Sleep(w.pace.degraded)
+	w.losses[node]++
 	w.counts["nodes that rebooted"]++
 	w.awaitNode(node, swarm.NodeReady)
 }

@@ -4,6 +4,9 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/gitswarm/gitswarm/internal/hostdir"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // coversStack reports whether a volume command names a whole stack.
@@ -20,6 +23,12 @@ func (w *world) coveredVolumes(c *command) (volumes []string) {
 	for _, files := range sortedKeys(w.data.histories) {
 		volume := withoutSlot(files)
 		name := w.data.nameOf(volume)
+		if strings.HasPrefix(volume, "/") { // the command covers it only if it has a backup
+			if strings.Contains(c.stderr, "restoring "+string(hostdir.VolumeID(swarm.StackName(c.target()), volume))+" ") {
+				volumes = append(volumes, volume)
+			}
+			continue
+		}
 		runs := slices.ContainsFunc(w.of(c.target()), func(k container) bool { return k.volume == volume })
 		// A copy of another stack, or of an earlier time, may lack a volume.
 		required := runs && !c.has("--from") && c.namedCopy() == "" && !c.is("volume undo")

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/gitswarm/gitswarm/manager/api"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -52,6 +53,8 @@ func (w *world) restoreYields(c *command, files string) (copyList, string) {
 		return w.fromOtherStack(c, files)
 	case c.has("--file"):
 		return w.readDownload(files, c.flag("--file")), "the command named a file"
+	case c.has("--before"):
+		return w.backupsBefore(c, all), "the command named the time before a change"
 	case id == "standby":
 		return all.ofKind(standby).preferring(c.flag("--node")), "the command named the standby copy"
 	case id == "moved" || id == "found":
@@ -62,6 +65,20 @@ func (w *world) restoreYields(c *command, files string) (copyList, string) {
 		return w.newestUsable(files), "the data is lost, and the newest usable copy is the default"
 	}
 	return w.newestBackup(files), "the newest backup is the default"
+}
+
+var beganToDeploy = regexp.MustCompile(`began to deploy at (.+ UTC)`)
+
+// backupsBefore returns the newest backups that have no row from after the change that a restore names.
+func (w *world) backupsBefore(c *command, copies copyList) copyList {
+	match := beganToDeploy.FindStringSubmatch(c.stderr)
+	if match == nil {
+		return nil
+	}
+	began, err := time.Parse(time.DateTime+" MST", match[1])
+	must(err)
+	isLater := func(row string) bool { return w.data.writtenAt[row].After(began) }
+	return copies.ofKind(backup).where(func(k dataCopy) bool { return !slices.ContainsFunc(k.rows, isLater) }).newest()
 }
 
 func (w *world) newestBackup(files string) copyList {

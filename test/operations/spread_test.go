@@ -131,8 +131,15 @@ func (w *world) canSeparate(set peerSet, nodes []string) bool {
 	return false
 }
 
-// separationDelay is how long a node must have been stable before replicas move to it.
-const separationDelay = 10 * time.Second
+// separationDelay returns how long a node must have been stable before replicas move to it. Each loss of a node
+// after its first doubles that.
+func (w *world) separationDelay() time.Duration {
+	losses := 1
+	for _, n := range w.losses {
+		losses = max(losses, n)
+	}
+	return 10 * time.Second << (losses - 1)
+}
 
 // maySeparate reports whether stateless replicas may still move by themselves.
 func (w *world) maySeparate() bool {

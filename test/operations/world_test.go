@@ -30,6 +30,8 @@ type world struct {
 	sites *sites   // nil without a backup target
 	pace  pace
 
+	losses map[string]int // how often each node has lost its power
+
 	buckets       map[string]*bucket // by the name of their target
 	targets       map[string]bool    // those that the cluster has now
 	defaultTarget string
@@ -116,7 +118,7 @@ func newWorld(c cluster, dir, header string, p pace) *world {
 		commits: map[string]repository{}, names: map[string][]string{}, grants: map[string]bool{},
 		variables: map[string]map[string]string{}, passwords: map[string]string{}, proven: map[string]string{},
 		specs: map[string][]string{}, reviews: map[string]*review{}, data: newData(), counts: map[string]int{},
-		zones: map[string]string{}, groups: map[string]string{}, checks: checkCounts{}, stoppedHealthy: map[string]bool{},
+		losses: map[string]int{}, zones: map[string]string{}, groups: map[string]string{}, checks: checkCounts{}, stoppedHealthy: map[string]bool{},
 		parents: map[string]string{}, outcomes: map[string]string{}, planned: map[string]stack{},
 		buckets: map[string]*bucket{}, targets: map[string]bool{}, dataGrants: map[string]bool{}, storedAs: map[string]string{},
 		nodeBackups: map[string][]string{}, withdrawn: map[string]bool{}, managers: managersOf(header), visitor: startVisitor(c, nil, nil),
@@ -443,7 +445,7 @@ func (w *world) quietPeriod(asBefore bool) time.Duration {
 		wait *= 3 // an operation pauses between two members
 	}
 	if w.maySeparate() {
-		wait = separationDelay + w.pace.calm
+		wait = w.separationDelay() + w.pace.calm
 	}
 	if slices.ContainsFunc(w.status.Problems, func(p api.Problem) bool { return p.Code == "failover-running" }) && !asBefore {
 		return w.pace.busy
