@@ -10,27 +10,91 @@ import (
 	"time"
 
 	"github.com/containerd/errdefs"
+	specs "github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
 
+	"github.com/gitswarm/gitswarm/internal/util/fsutil/atomicfile"
 	"github.com/gitswarm/gitswarm/nodeagent/internal/checkout"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // This file passes the journals of an SQLite database that is mounted as a single file from one container's
-// writable layer to the next, by way of its volume. See checkout.Database.
+// writable layer to the next. See checkout.Database.
 
-// journalsKeptFile is in the directory of a container that has ended, once its volumes have its journals.
-const journalsKeptFile = "journals-kept"
+const (
+	// singleFilesFile is in a container's directory, and has a claim for each writable file that is mounted into
+	// a directory of its writable layer. That of a host's file has no volume, and its subpath starts at the root.
+	singleFilesFile = "single-files.json"
+	// journalsKeptFile is in the directory of a container that has ended, once its journals have been copied.
+	journalsKeptFile = "journals-kept"
+	// hostFilesDir is below the volumes directory, and keeps the journals of the host's files. A mount grants no
+	// access to the directory of such a file.
+	hostFilesDir = ".host-files"
+)
 
-// databaseOf tells containers apart by their start, because a task gets a new one after a reboot.
+// claimSingleFiles records the single files of a new container, whose mounts must be complete.
+func (r *Runtime) claimSingleFiles(b *blueprint) error {
+	inVolumes, err := r.claimsOf(b.id)
+	if err != nil {
+		return err
+	}
+	for _, m := range b.Spec.Mounts {
+		if m.Kind == swarm.MountVolume && m.Source != "" && m.Subpath != "" && !b.Spec.ForRestore() {
+			id, part := swarm.NewVolumeID(b.ID.VolumeStack(b.Service), m.Source), checkout.Part{Subpath: filepath.Clean(m.Subpath)}
+			inVolumes = append(inVolumes, claim{Volume: id, Target: m.Target, Part: part})
+		}
+	}
+	return r.writeSingleFiles(b.id, b.ownMounts(), inVolumes)
+}
+
+// writeSingleFiles writes a container's singleFilesFile, given its claims to parts of volumes.
+func (p paths) writeSingleFiles(cid string, mounts []specs.Mount, inVolumes []claim) error {
+	var files []claim
+	for _, m := range mounts {
+		covers := func(other specs.Mount) bool { return within(m.Destination, other.Destination) }
+		if m.Type != "bind" || slices.Contains(m.Options, "ro") || slices.ContainsFunc(mounts, covers) {
+			continue
+		}
+		if info, err := os.Stat(m.Source); err != nil || !info.Mode().IsRegular() {
+			continue
+		}
+		if at := slices.IndexFunc(inVolumes, func(c claim) bool { return c.Target == m.Destination }); at >= 0 {
+			files = append(files, inVolumes[at])
+		} else if !within(m.Source, p.config.Dir) && !within(m.Source, p.config.RunDir) {
+			source, err := filepath.EvalSymlinks(m.Source)
+			if err != nil {
+				return err
+			}
+			files = append(files, claim{Target: m.Destination, Part: checkout.Part{Subpath: relativeTo("/", source)}})
+		}
+	}
+	if len(files) == 0 {
+		return nil
+	}
+	return atomicfile.WriteJSON(filepath.Join(p.dir(cid), singleFilesFile), files, atomicfile.Options{})
+}
+
+// databaseOf identifies a container by its start time, because a task gets a new one after a reboot.
 func (p paths) databaseOf(cid string, c claim) checkout.Database {
-	dir, _ := p.dirOf(c)
-	container := fmt.Sprintf("%s %d", cid, p.startedAt(cid).UnixNano())
-	return checkout.Database{Dir: dir, Subpath: c.Part.Subpath, Container: container, Name: filepath.Base(c.Target)}
+	db := checkout.Database{
+		Dir: filepath.Join(p.config.Dir, "volumes", hostFilesDir), Root: "/", Subpath: c.Part.Subpath,
+		Container: fmt.Sprintf("%s %d", cid, p.startedAt(cid).UnixNano()), Name: filepath.Base(c.Target),
+	}
+	if c.Volume != "" {
+		db.Dir, _ = p.dirOf(c)
+		db.Root = filepath.Join(db.Dir, dataDir)
+	}
+	return db
+}
+
+func (p paths) isDatabase(c claim) bool { return p.databaseOf("", c).Stat() != nil }
+
+func (c claim) sameFile(other claim) bool {
+	return c.Volume == other.Volume && c.Part.Subpath == other.Part.Subpath
 }
 
 // keepJournals copies the journals of a claim from a container that has not run since the given time. It leaves
-// them if the database has been changed or replaced since. The caller must hold the volume's lock.
+// them if the database has been changed or replaced since. The caller must hold the lock of withJournals.
 func (v *volumeStore) keepJournals(ctx context.Context, id swarm.TaskID, c claim, since time.Time) error {
 	db := v.databaseOf(containerID(id), c)
 	if stat := db.Stat(); stat == nil || time.Unix(stat.Ctim.Unix()).After(since) {
@@ -47,7 +111,7 @@ func (v *volumeStore) keepJournals(ctx context.Context, id swarm.TaskID, c claim
 // container adds to them.
 func (v *volumeStore) keepLastJournals(ctx context.Context, id swarm.TaskID, c claim, ended time.Time) error {
 	marker := filepath.Join(v.dir(containerID(id)), journalsKeptFile, c.Target)
-	if pathExists(marker) || v.databaseOf(containerID(id), c).Stat() == nil {
+	if pathExists(marker) {
 		return nil
 	}
 	if err := v.keepJournals(ctx, id, c, ended); err != nil {
@@ -56,29 +120,48 @@ func (v *volumeStore) keepLastJournals(ctx context.Context, id swarm.TaskID, c c
 	return os.MkdirAll(marker, 0o700)
 }
 
-// settleJournals keeps the journals of the users that have ended unnoticed, as in a power cut.
-func (v *volumeStore) settleJournals(ctx context.Context, users []user) error {
+// settleJournals returns the users of the matching databases. It keeps the journals of those that have ended
+// unnoticed, as in a power cut.
+func (v *volumeStore) settleJournals(ctx context.Context, matches func(claim) bool) ([]user, error) {
+	users, err := v.usersIn(ctx, singleFilesFile, func(c claim) bool { return matches(c) && v.isDatabase(c) })
 	for _, u := range slices.Backward(users) {
-		if u.Journals && u.Exit != nil && !u.Started.IsZero() {
+		if u.Exit != nil && !u.Started.IsZero() {
 			if err := v.keepLastJournals(ctx, u.ID, u.claim, u.Exit.At); err != nil {
-				return err
+				return nil, err
 			}
 		}
 	}
-	return nil
+	return users, err
 }
 
-// withJournals calls visit with each of a container's claims that may have journals, when its volume is locked.
+// withJournals calls visit with each of a container's single files that is a database, when its volume or the
+// host's file is locked.
 func (v *volumeStore) withJournals(id swarm.TaskID, visit func(claim) error) error {
-	claims, err := v.claimsOf(containerID(id))
+	claims, err := v.claimsIn(containerID(id), singleFilesFile)
 	for _, c := range claims {
-		if c.Journals {
-			unlock := v.lockRepositoryVolume(c.Volume)
-			err = errors.Join(err, visit(c))
-			unlock()
+		var unlock func()
+		if c.Volume != "" {
+			unlock = v.lockRepositoryVolume(c.Volume)
+		} else {
+			unlock = v.lockVolume(filepath.Join(hostFilesDir, c.Part.Subpath))
 		}
+		if v.isDatabase(c) {
+			err = errors.Join(err, visit(c))
+		}
+		unlock()
 	}
 	return err
+}
+
+// releaseSingleFiles is called before a container's writable layer is removed.
+func (r *Runtime) releaseSingleFiles(ctx context.Context, id swarm.TaskID) {
+	err := r.withJournals(id, func(c claim) error {
+		_, err := r.settleJournals(ctx, c.sameFile)
+		return err
+	})
+	if err != nil {
+		r.log.Warn("failed to keep an SQLite journal", "task", id, "err", err)
+	}
 }
 
 // keepFinalJournals is called before a container's end is reported, so that a backup or a move has its journals.
@@ -105,14 +188,8 @@ func (r *Runtime) keepFrozenJournals(ctx context.Context, volumes []swarm.Volume
 // container has such a database open.
 func (r *Runtime) restoreJournals(ctx context.Context, l *life, id swarm.TaskID) error {
 	err := r.withJournals(id, func(c claim) error {
-		db := r.databaseOf(containerID(id), c)
-		if db.Stat() == nil {
-			return nil
-		}
-		users, err := r.usersOf(ctx, c.Volume)
-		if err != nil || slices.ContainsFunc(users, func(u user) bool {
-			return u.ID != id && u.State == StateRunning && u.Part.Subpath == c.Part.Subpath
-		}) {
+		users, err := r.settleJournals(ctx, c.sameFile)
+		if err != nil || slices.ContainsFunc(users, func(u user) bool { return u.ID != id && u.State == StateRunning }) {
 			return err
 		}
 		root, err := os.Open(filepath.Join(r.bundle(l), "rootfs"))
@@ -125,7 +202,7 @@ func (r *Runtime) restoreJournals(ctx context.Context, l *life, id swarm.TaskID)
 			return err
 		}
 		defer dir.Close()
-		return db.RestoreJournals(fmt.Sprintf("/proc/self/fd/%d", dir.Fd()))
+		return r.databaseOf(containerID(id), c).RestoreJournals(fmt.Sprintf("/proc/self/fd/%d", dir.Fd()))
 	})
 	if err != nil {
 		return environmentError("restore an SQLite journal: %w", err)

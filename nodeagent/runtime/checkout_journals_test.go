@@ -2,9 +2,11 @@ package runtime
 
 import (
 	"context"
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -71,4 +73,44 @@ func TestTheJournalOfASingleDatabaseFileFollowsIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	hasNoJournal(s.start("2"), "another version of the database")
+}
+
+func TestTheJournalOfADatabaseFileOfTheHostOrAVolumeFollowsIt(t *testing.T) {
+	s := newShop(t)
+	onHost := filepath.Join(t.TempDir(), "app.db")
+	inVolume := filepath.Join(s.r.volumeDirOf(swarm.NewVolumeID(s.stack, "uploads")), dataDir, "app.db")
+	for file, mount := range map[string]swarm.Mount{
+		onHost:   {Kind: swarm.MountBind, Source: onHost, Target: "/app.db"},
+		inVolume: {Kind: swarm.MountVolume, Source: "uploads", Subpath: "app.db", Target: "/app.db"},
+	} {
+		write := func(content string) {
+			if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, []byte(content), 0o644)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		run := func(want, script string) Container {
+			t.Helper()
+			c := s.container("1")
+			c.Spec.Mounts, c.Spec.Files = []swarm.Mount{mount}, nil
+			start(t, c)
+			if got := strings.TrimSpace(inside(t, c.ID, "cat /app.db-wal 2>/dev/null; "+script)); got != want {
+				t.Errorf("the journal of %s has %q, want %q", file, got, want)
+			}
+			return c
+		}
+		write("SQLite format 3\x00")
+		s.remove(run("", "echo first >/app.db-wal"))
+
+		unnoticed := run("first", "echo second >/app.db-wal")
+		record := filepath.Join(s.r.dir(containerID(unnoticed.ID)), singleFilesFile)
+		err := errors.Join(os.Rename(record, record+".hidden"), s.r.Stop(t.Context(), unnoticed.ID, "KILL", time.Second), os.Rename(record+".hidden", record))
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.remove(unnoticed)
+		s.remove(run("second", "true"))
+
+		write("SQLite format 3\x00other")
+		s.remove(run("", "true"))
+	}
 }

@@ -61,11 +61,8 @@ func (r *Runtime) mountCheckouts(ctx context.Context, b *blueprint, files []swar
 	var volumes []string
 	for i, m := range b.checkouts {
 		part, err := r.partOf(b.id, m.Subpath, files[i], b.Files)
-		c := claim{Volume: swarm.VolumeID(m.Source), Target: m.Target, Part: part, Journals: part.IsFile}
+		c := claim{Volume: swarm.VolumeID(m.Source), Target: m.Target, Part: part}
 		for _, other := range targets {
-			if other.Destination != "" && within(m.Target, other.Destination) {
-				c.Journals = false
-			}
 			if other.Destination != "" && within(other.Destination, m.Target) {
 				c.MountPoints = append(c.MountPoints, filepath.Join(part.Subpath, relativeTo(m.Target, other.Destination)))
 			}

@@ -35,13 +35,14 @@ type claim struct {
 	Part     checkout.Part  `json:"part"`
 
 	MountPoints []string `json:"mount_points,omitempty"` // of the container's other mounts, relative to the volume
-	Journals    bool     `json:"journals,omitempty"`     // it is a single file, and files next to it are in the writable layer
 
 	Layer *privateLayer `json:"layer,omitempty"` // set if the container has neither a checkout nor the volume
 }
 
-func (p paths) claimsOf(cid string) (claims []claim, err error) {
-	_, err = atomicfile.ReadJSON(filepath.Join(p.dir(cid), claimsFile), &claims)
+func (p paths) claimsOf(cid string) ([]claim, error) { return p.claimsIn(cid, claimsFile) }
+
+func (p paths) claimsIn(cid, file string) (claims []claim, err error) {
+	_, err = atomicfile.ReadJSON(filepath.Join(p.dir(cid), file), &claims)
 	return claims, err
 }
 
@@ -84,10 +85,30 @@ type user struct {
 func (u user) live() bool { return u.State != StateExited }
 
 // usersOf returns the claims on a volume, those of the containers that started last first.
-func (v *volumeStore) usersOf(ctx context.Context, id swarm.VolumeID) (users []user, err error) {
-	files, err := filepath.Glob(filepath.Join(v.dir("*"), claimsFile))
-	if err != nil || len(files) == 0 {
+func (v *volumeStore) usersOf(ctx context.Context, id swarm.VolumeID) ([]user, error) {
+	return v.usersIn(ctx, claimsFile, func(c claim) bool { return c.Volume == id })
+}
+
+// usersIn is usersOf for the matching claims in a file of each container's directory.
+func (v *volumeStore) usersIn(ctx context.Context, name string, matches func(claim) bool) (users []user, err error) {
+	files, err := filepath.Glob(filepath.Join(v.dir("*"), name))
+	if err != nil {
 		return nil, err
+	}
+	for _, file := range files {
+		cid := filepath.Base(filepath.Dir(file))
+		claims, err := v.claimsIn(cid, name)
+		if err != nil {
+			return nil, err
+		}
+		for _, c := range claims {
+			if matches(c) {
+				users = append(users, user{claim: c, cid: cid})
+			}
+		}
+	}
+	if len(users) == 0 {
+		return nil, nil
 	}
 	all, err := v.list(ctx)
 	if err != nil {
@@ -97,17 +118,8 @@ func (v *volumeStore) usersOf(ctx context.Context, id swarm.VolumeID) (users []u
 	for _, o := range all {
 		observed[containerID(o.ID)] = o
 	}
-	for _, file := range files {
-		cid := filepath.Base(filepath.Dir(file))
-		claims, err := v.claimsOf(cid)
-		if err != nil {
-			return nil, err
-		}
-		for _, c := range claims {
-			if c.Volume == id {
-				users = append(users, user{c, observed[cid], cid})
-			}
-		}
+	for i, u := range users {
+		users[i].Observed = observed[u.cid]
 	}
 	slices.SortStableFunc(users, func(a, b user) int { return b.Started.Compare(a.Started) })
 	return users, nil
@@ -212,7 +224,7 @@ func (v *volumeStore) discardCheckout(dir string) {
 // settle moves what has been written to a volume's checkouts and private layers into the volume, as far as their
 // containers allow. The caller must hold the volume's lock.
 func (v *volumeStore) settle(ctx context.Context, id swarm.VolumeID, users []user) error {
-	if err := v.settleJournals(ctx, users); err != nil {
+	if _, err := v.settleJournals(ctx, func(c claim) bool { return c.Volume == id }); err != nil {
 		return err
 	}
 	home, volume := v.checkoutsOf(id), v.volumeDirOf(id)

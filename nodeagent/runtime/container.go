@@ -258,7 +258,13 @@ func (r *Runtime) plan(ctx context.Context, t *task, c Container) (*blueprint, *
 	if b.mounts, err = r.prepareMounts(ctx, b, im); err != nil {
 		return nil, nil, err
 	}
-	return b, im, r.mountDirectories(ctx, b, checkedOut)
+	if err := r.mountDirectories(ctx, b, checkedOut); err != nil {
+		return nil, nil, err
+	}
+	if err := r.claimSingleFiles(b); err != nil {
+		return nil, nil, environmentError("record mounted files: %w", err)
+	}
+	return b, im, nil
 }
 
 // record writes containerd's record of the container, and then makes its

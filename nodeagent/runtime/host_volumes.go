@@ -79,7 +79,7 @@ func enclosingVolumes(stack swarm.StackName, source string) (ids []string) {
 	return ids
 }
 
-// recordHostVolumes completes the volumesFile of a container from an earlier release, which lacks its bind mounts.
+// recordHostVolumes completes the records of a container from an earlier release, which lack its bind mounts.
 func (r *Runtime) recordHostVolumes(ctx context.Context, stack swarm.StackName, container client.Container) error {
 	recorded, err := r.mountedVolumes(container.ID())
 	if err != nil || slices.ContainsFunc(recorded, hostdir.IsVolume) {
@@ -97,6 +97,9 @@ func (r *Runtime) recordHostVolumes(ctx context.Context, stack swarm.StackName, 
 	}
 	if len(ids) == 0 {
 		return nil
+	}
+	if err := r.writeSingleFiles(container.ID(), spec.Mounts, nil); err != nil {
+		return err
 	}
 	for _, volume := range recorded {
 		ids = append(ids, string(volume))

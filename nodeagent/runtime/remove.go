@@ -43,6 +43,7 @@ func (r *Runtime) clear(ctx context.Context, t *task) error {
 			return err
 		}
 	}
+	r.releaseSingleFiles(ctx, t.id)
 	if err := r.releaseCheckouts(ctx, t.cid); err != nil {
 		return err
 	}

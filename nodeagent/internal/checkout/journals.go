@@ -18,7 +18,7 @@ import (
 
 // SQLite keeps committed transactions in NAME-wal, and what undoes an unfinished one in NAME-journal. If only the
 // database file is mounted, those are in the container's writable layer. They cannot be mounted too, because SQLite
-// deletes them. So a checkout keeps a copy for the next container. The copy is outside _data, because a journal
+// deletes them. So the node keeps a copy for the next container. The copy is outside _data, because a journal
 // corrupts any other version of the database than its own. See https://sqlite.org/howtocorrupt.html, section 1.4.
 
 const (
@@ -36,9 +36,10 @@ type journals struct {
 	Suffixes  []string          `json:"suffixes"`
 }
 
-// A Database is a single file of a checkout, as one container mounts it.
+// A Database is a single file, as one container mounts it.
 type Database struct {
-	Dir       string // of the checkout
+	Dir       string // that keeps the journals: that of the checkout or the volume, if it is in one
+	Root      string // that Subpath is relative to
 	Subpath   string
 	Container string
 	Name      string // of the file in the container
@@ -47,12 +48,12 @@ type Database struct {
 func (d Database) kept(name string) string { return filepath.Join(d.Dir, journalsDir, d.Subpath, name) }
 
 func (d Database) version() unwritten.Version {
-	return unwritten.VersionOf(filepath.Join(d.Dir, dataDir, d.Subpath))
+	return unwritten.VersionOf(filepath.Join(d.Root, d.Subpath))
 }
 
 // Stat returns nil unless the file is an SQLite database.
 func (d Database) Stat() *syscall.Stat_t {
-	root, err := os.OpenRoot(filepath.Join(d.Dir, dataDir))
+	root, err := os.OpenRoot(d.Root)
 	if err != nil {
 		return nil
 	}
