@@ -114,7 +114,7 @@ func (l List) NewerThan(c Copy) (newer List) {
 		switch {
 		case other.ID == c.ID && other.Node == c.Node:
 			return newer
-		case other.Defect != Intact && other.Defect != FailedDrill:
+		case other.Defect != Intact && other.Defect != FailedDrill && other.Defect != Rejected:
 		case other.Kind == Backup && listed[other.Reachable], !other.Complete && !other.Taken.After(c.Taken):
 		case other.Kind == Window && len(newer.OfKind(Window)) > 0:
 		default:

@@ -49,6 +49,7 @@ const (
 	FailedDrill Defect = "failed-drill" // a backup that could not be restored
 	Temporary   Defect = "temporary"    // a backup that was taken to fill another stack; see swarm.Backup
 	Forked      Defect = "forked"       // a backup of another copy of this cluster; see Diverged
+	Rejected    Defect = "rejected"     // data that a user has replaced on purpose; see State.rejected
 	Damaged     Defect = "damaged"      // a window that lacks an object; other parts of it may still be restored
 )
 
@@ -90,14 +91,15 @@ func (c Copy) FailsOver() bool { return c.Kind == Standby && c.Node == c.Record.
 
 // State is what a cluster knows about data. Records of other volumes are ignored.
 type State struct {
-	Now     time.Time
-	Cluster swarm.Cluster
-	Nodes   []swarm.Node
-	Records []swarm.KeptVolume
-	Backups []swarm.Backup
-	Windows []continuous.Window
-	Targets []swarm.BackupTarget
-	Disks   map[swarm.NodeID]swarm.DiskUsage // optional; gives the copies on nodes their sizes
+	Now      time.Time
+	Cluster  swarm.Cluster
+	Nodes    []swarm.Node
+	Records  []swarm.KeptVolume
+	Backups  []swarm.Backup
+	Restores []swarm.Restore
+	Windows  []continuous.Window
+	Targets  []swarm.BackupTarget
+	Disks    map[swarm.NodeID]swarm.DiskUsage // optional; gives the copies on nodes their sizes
 
 	Abandoned []Abandonment // only Awaiting needs them
 }
@@ -283,6 +285,9 @@ func (s State) aside(volume swarm.VolumeID) (list List) {
 				Volume: volume, ID: a.ID, Kind: Aside, Node: node.ID, Stamp: a.Stamp, Slots: a.Slots,
 				Taken: cmp.Or(a.Taken, a.Since), Size: a.Size, Reachable: node.State != swarm.NodeDown, Aside: a,
 			}
+			if s.rejected(a) {
+				c.Defect = Rejected
+			}
 			switch a.Reason {
 			case swarm.AsideEmpty:
 				c.Defect = Empty
@@ -295,6 +300,20 @@ func (s State) aside(volume swarm.VolumeID) (list List) {
 		}
 	}
 	return list
+}
+
+// rejected reports whether a user has replaced data with an undo, or with a restore on the node that had it. Any other
+// restore may have replaced it only because its node was lost.
+func (s State) rejected(a swarm.AsideCopy) bool {
+	return slices.ContainsFunc(s.Restores, func(r swarm.Restore) bool {
+		switched := !r.Staging.Drill && (r.Phase == swarm.RestoreResuming || r.Phase == swarm.RestoreDone)
+		if r.Volume != a.Volume || !switched || !sameGeneration(r.Before, a.Stamp) {
+			return false
+		}
+		source := cmp.Or(r.Staging.Undo, r.Staging.Copy)
+		isUndo := source != "" && source != File && !slices.Contains(kinds, Kind(source))
+		return isUndo || r.ID == a.ID && r.Staging.UpgradeTo == ""
+	})
 }
 
 func (s State) backups(volume swarm.VolumeID) (list List) {

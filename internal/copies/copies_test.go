@@ -170,3 +170,33 @@ func TestASeedIsListedLastAndNeverChosen(t *testing.T) {
 	s.Backups = []swarm.Backup{{Volume: volume, ID: "backup", Node: "w1", Began: hour(1), Ended: hour(1)}}
 	expectIDs(t, copies.Of(volume, s), "backup", "seed-1")
 }
+
+func TestRejectedDataIsNotPreferredToABackup(t *testing.T) {
+	for name, tt := range map[string]struct {
+		restore swarm.Restore
+		want    string
+	}{
+		"undo on another node":      {swarm.Restore{Phase: swarm.RestoreDone, Staging: swarm.Staging{Undo: "earlier"}}, "backup"},
+		"undo by copying":           {swarm.Restore{Phase: swarm.RestoreDone, Staging: swarm.Staging{Copy: "earlier"}}, "backup"},
+		"restore on its node":       {swarm.Restore{Phase: swarm.RestoreDone, ID: "aside"}, "backup"},
+		"failed undo":               {swarm.Restore{Phase: swarm.RestoreFailed, Staging: swarm.Staging{Undo: "earlier"}}, "aside"},
+		"restore while it was down": {swarm.Restore{Phase: swarm.RestoreDone, Staging: swarm.Staging{Copy: "standby"}}, "aside"},
+	} {
+		tt.restore.Volume, tt.restore.Before = volume, stamp(2, 2)
+		list := copies.Of(volume, copies.State{
+			Now: hour(5),
+			Nodes: []swarm.Node{
+				node("w1", swarm.NodeDown),
+				node("w2", swarm.NodeReady, swarm.AsideCopy{Volume: volume, ID: "aside", Since: hour(3), Stamp: stamp(2, 2)}),
+			},
+			Records:  []swarm.KeptVolume{{ID: volume, Node: "w1", Stamp: stamp(3, 3)}},
+			Backups:  []swarm.Backup{{Volume: volume, ID: "backup", Node: "w2", Began: hour(1), Ended: hour(1), Stamp: stamp(1, 0)}},
+			Restores: []swarm.Restore{tt.restore},
+		})
+		advised, _ := list.Usable().Newest()
+		restored, err := list.ForRestore(hour(5))
+		if undone, _ := list.ForUndo(); advised.ID != tt.want || restored.ID != tt.want || undone.ID != "aside" {
+			t.Errorf("%s: %q is advised, a restore takes %q (%v) and an undo %q; want %q", name, advised.ID, restored.ID, err, undone.ID, tt.want)
+		}
+	}
+}

@@ -31,7 +31,7 @@ type VolumeCopy struct {
 
 	Reachable bool   `json:"reachable" doc:"its node is up, or its bucket is a backup target of the cluster"`
 	Verified  bool   `json:"verified" doc:"a backup that has passed a drill, or files whose identity their node has checked"`
-	Defect    string `json:"defect,omitempty" enum:"faulty,outdated,empty,lost,failed-drill,temporary,forked,damaged" doc:"why it is used only if it is named"`
+	Defect    string `json:"defect,omitempty" enum:"faulty,outdated,empty,lost,failed-drill,temporary,forked,damaged,rejected" doc:"why it is used only if it is named"`
 	Needed    bool   `json:"needed,omitempty" doc:"the live data is unavailable, and this is the newest usable copy"`
 	Awaited   bool   `json:"awaited,omitempty" doc:"it keeps replicas without live data from starting empty"`
 
@@ -86,7 +86,7 @@ func (s Snapshot) copiesWith(id swarm.VolumeID, backups []swarm.Backup) copies.L
 func (s Snapshot) dataState(id swarm.VolumeID, backups []swarm.Backup) copies.State {
 	return copies.State{
 		Now: s.Now, Cluster: s.cluster, Nodes: s.Nodes, Records: s.recordsOf(id), Backups: backups, Targets: s.BackupTargets,
-		Windows: s.windowsOf(id), Abandoned: s.abandoned, Disks: s.Disks,
+		Restores: s.Restores, Windows: s.windowsOf(id), Abandoned: s.abandoned, Disks: s.Disks,
 	}
 }
 

@@ -188,7 +188,7 @@ func (s Snapshot) restoreOptions(list copies.List, v swarm.KeptVolume) (options 
 func worthOffering(list copies.List) (offered copies.List) {
 	usable := list.Usable()
 	doubtful := list.Where(func(c copies.Copy) bool {
-		return c.Reachable && (c.Defect == copies.Outdated || c.Defect == copies.FailedDrill)
+		return c.Reachable && (c.Defect == copies.Outdated || c.Defect == copies.FailedDrill || c.Defect == copies.Rejected)
 	})
 	backup, _ := usable.OfKind(copies.Backup).Newest()
 	earlier, hasEarlier := beforeReset(usable, backup).Newest()
@@ -226,6 +226,8 @@ func (s Snapshot) restoreText(list copies.List, v swarm.KeptVolume, c copies.Cop
 	switch {
 	case c.Defect == copies.FailedDrill:
 		text += ", although it failed its restore drill"
+	case c.Defect == copies.Rejected:
+		text += ", although you replaced that data with an undo or a restore"
 	case c.Defect == copies.Outdated && c.Kind == copies.Found:
 		text += ", although they are older or other data"
 	case c.Defect == copies.Outdated:

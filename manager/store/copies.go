@@ -15,6 +15,6 @@ func (v *View) DataStateAmong(id swarm.VolumeID, nodes []swarm.Node) copies.Stat
 	cluster, _ := v.Cluster()
 	return copies.State{
 		Now: v.Now(), Cluster: cluster, Nodes: nodes, Records: v.CopiesOf(id), Backups: v.BackupsOf(id), Targets: v.BackupTargets(),
-		Windows: v.WindowsOf(id), Abandoned: v.abandonmentsOf(id),
+		Restores: v.RestoresOf(id), Windows: v.WindowsOf(id), Abandoned: v.abandonmentsOf(id),
 	}
 }
