@@ -48,8 +48,14 @@ func (s Snapshot) waitFor(goal Goal, seen Progress) wait {
 }
 
 func unseenText(source swarm.Source, goal Goal) string {
+	if source.ID == "" { // the stack was applied, so the commit is another source's
+		return fmt.Sprintf("%s has not been fetched yet", goal.Revision)
+	}
 	if source.Status.Problem != "" && source.Status.Problem != source.Status.RefusedReason {
 		return fmt.Sprintf("cannot sync source %s: %s", SourceLabel(string(source.ID), source.EnvironmentName()), source.Status.Problem)
+	}
+	if source.Status.Head == "" {
+		return fmt.Sprintf("source %s has not fetched any commit yet", SourceLabel(string(source.ID), source.EnvironmentName()))
 	}
 	return fmt.Sprintf("source %s is at %s; %s has not been fetched yet",
 		SourceLabel(string(source.ID), source.EnvironmentName()), source.Status.Head.Short(), goal.Revision)

@@ -125,3 +125,12 @@ func TestUpWaitsForTheRetryOfFilesThatFailed(t *testing.T) {
 		t.Errorf("a command on the revision that runs got %+v, ended = %t", outcome, ended)
 	}
 }
+
+func TestWaitForACommitNamesNoMissingSourceOrHead(t *testing.T) {
+	snap := shopAndFailedBlog()
+	snap.Sources[0].Status, snap.Stacks[1].Source = swarm.SourceStatus{}, ""
+	got := strings.Join(snap.Pending(Goal{Revision: "eeee"}, Progress{}), "\n")
+	if want := "source stacks has not fetched any commit yet\neeee has not been fetched yet"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
