@@ -51,6 +51,8 @@ func (t *term) recordDrill(ctx context.Context, r swarm.Restore) error {
 func (t *term) recordHistory(ctx context.Context, r swarm.Restore) error {
 	return t.updateHistory(ctx, r.Service.Stack(), r.Volume, func(h *swarm.DrillHistory) {
 		switch {
+		case r.Staging.Window != "" && r.Staging.Source == "": // the image has not loaded a dump, so its drill stays due
+			h.Restored = r.Since
 		case r.Backup == "" || r.Staging.Source != "": // no backup of this volume was read
 		case r.Staging.Failure == swarm.RestoreInconclusive:
 			h.Image, h.Skipped = r.Staging.Image, r.Problem

@@ -237,3 +237,15 @@ func TestOpenWindowIsDrilledOnceOrOnSchedule(t *testing.T) {
 		c.want("time until the scheduled drill", due.Sub(job.Staging.Began), 24*time.Hour)
 	})
 }
+
+func TestRestoreToATimeCountsAsARestoreOfTheVolume(t *testing.T) {
+	inWindowed(t, func(c windowed) {
+		job, err := c.plan(control.RestoreRequest{Point: control.Point{Time: c.after(90)}})
+		if err = cmp.Or(err, c.leader.recordHistory(c.Context(), job.Restore)); err != nil {
+			c.Fatal(err)
+		}
+		if record, _ := c.Store.View().Stack("shop"); record.Drills["shop/data"].Restored.IsZero() {
+			c.Error("the volume counts as never restored")
+		}
+	})
+}
