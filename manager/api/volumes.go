@@ -219,7 +219,7 @@ func (s *Server) removeData(ctx context.Context, request volumeBody, purge bool)
 		return "", "", Conflict("gitswarm never deletes the files of host directory "+dir,
 			"to forget it, run `gitswarm volume abandon "+request.Volume+"`, then delete the files on its node")
 	}
-	volume, err := s.volume(request, nil)
+	volume, err := s.volume(request, s.isReplaced)
 	if err != nil {
 		text, copyErr := s.removeCopy(ctx, request)
 		if text == "" {
@@ -241,6 +241,11 @@ func (s *Server) removeData(ctx context.Context, request volumeBody, purge bool)
 		return "", "", err
 	}
 	return fmt.Sprintf("removed volume %s from %s", s.volumeName(volume.ID), s.hostname(volume.Node)), hint, nil
+}
+
+// isReplaced reports whether a record only awaits its node's cleanup, and the volume has gone on elsewhere.
+func (s *Server) isReplaced(old swarm.KeptVolume) bool {
+	return !old.Dropped.IsZero() && slices.ContainsFunc(s.View().Volumes(), func(v swarm.KeptVolume) bool { return v.ID == old.ID && v.Current() })
 }
 
 func (s *Server) volumeNames() ownership.Names { return records(s.View()).VolumeNames() }
