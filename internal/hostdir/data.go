@@ -11,6 +11,9 @@ import (
 // logTargets hold no data even if an image declares them with VOLUME.
 var logTargets = []string{"/run", "/var/cache", "/var/log", "/var/run"}
 
+// tempDirs of a node hold no data, and neither do their direct entries.
+var tempDirs = []string{"/tmp", "/var/tmp"}
+
 // IsData reports whether a bind mount holds data, as opposed to system files, sockets, logs and temporary
 // files. declared lists the mount points at which the image keeps its data.
 func IsData(m swarm.Mount, declared []string) bool {
@@ -20,8 +23,9 @@ func IsData(m swarm.Mount, declared []string) bool {
 	if slices.Contains(declared, m.Target) {
 		return !inAny(m.Target, logTargets)
 	}
-	temporary := slices.ContainsFunc([]string{"/tmp", "/var/tmp"}, func(dir string) bool { return Path(m) == dir || path.Dir(Path(m)) == dir })
-	return !temporary && path.Ext(m.Source) != ".sock"
+	isSocket := path.Ext(m.Source) == ".sock"
+	isTemporary := slices.Contains(tempDirs, Path(m)) || slices.Contains(tempDirs, path.Dir(Path(m)))
+	return !isTemporary && !isSocket
 }
 
 // Declared returns the mount points at which a service's image keeps its data. Unlike swarm.Service.DataPaths,
@@ -49,11 +53,16 @@ func Data(service *swarm.Service) (mounts []swarm.Mount) {
 // Data of other services. The stack may be nil.
 func Needed(stack *swarm.Stack, service *swarm.Service) []swarm.Mount {
 	mounts := Data(service)
+	if stack == nil {
+		return mounts
+	}
 	for _, m := range service.Task.Mounts {
+		overlaps := func(data swarm.Mount) bool { return Overlap(Path(data), Path(m)) }
 		writes := func(other swarm.Service) bool {
-			return !other.Mode.PerNode() && slices.ContainsFunc(Data(&other), func(data swarm.Mount) bool { return Overlap(Path(data), Path(m)) })
+			return !other.Mode.PerNode() && slices.ContainsFunc(Data(&other), overlaps)
 		}
-		if isBind(m) && m.ReadOnly && !m.WorkTree && stack != nil && slices.ContainsFunc(stack.Services, writes) {
+		readsHost := isBind(m) && m.ReadOnly && !m.WorkTree
+		if readsHost && slices.ContainsFunc(stack.Services, writes) {
 			mounts = append(mounts, m)
 		}
 	}
@@ -71,7 +80,8 @@ func Templated(dir string) bool { return strings.Contains(dir, "{{") }
 // different nodes. Other replicas share a directory, as they do under Docker Compose.
 func Separate(service *swarm.Service, slot int) bool {
 	apart := service.Quorum != "" || service.MaxPerNode > 0 || len(service.Task.HostPorts) > 0
-	return service.Mode.PerNode() || apart && (slot > 1 || service.Replicas > 1)
+	hasPeers := slot > 1 || service.Replicas > 1
+	return service.Mode.PerNode() || apart && hasPeers
 }
 
 // Local returns the mounts that are not on a network file system which every suitable node has mounted.

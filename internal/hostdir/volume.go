@@ -48,8 +48,8 @@ func IsVolume(id swarm.VolumeID) bool {
 	return is
 }
 
-// Roots returns the directories that are backed up as the volumes of a stack's services. One that lies in another
-// is part of that one. The files of a database must be replaceable alone, so a directory that contains them is
+// Roots returns the directories that are backed up as the volumes of a stack's services. A nested directory
+// is part of the outer one. The files of a database must be replaceable alone, so a directory that contains them is
 // no volume. Neither is one whose path is a template, or one of a global service.
 func Roots(services []swarm.Service) (roots []string) {
 	var databases []string
@@ -69,7 +69,8 @@ func Roots(services []swarm.Service) (roots []string) {
 		}
 	}
 	roots = slices.DeleteFunc(roots, func(dir string) bool {
-		return slices.ContainsFunc(databases, func(db string) bool { return isBelow(db, dir) }) && !slices.Contains(databases, dir)
+		containsDatabase := slices.ContainsFunc(databases, func(db string) bool { return isBelow(db, dir) })
+		return containsDatabase && !slices.Contains(databases, dir)
 	})
 	all := slices.Clone(roots)
 	roots = slices.DeleteFunc(roots, func(dir string) bool {
@@ -172,18 +173,24 @@ func (l Claims) Volumes(backups []swarm.Backup, restores []swarm.Restore) (recor
 func withHolds(records []swarm.KeptVolume, backups []swarm.Backup, restores []swarm.Restore) []swarm.KeptVolume {
 	for i, v := range records {
 		records[i].Held = slices.ContainsFunc(backups, func(b swarm.Backup) bool {
-			return b.Volume == v.ID && b.From == v.Node && b.Ended.IsZero() && b.StopsServices()
+			readsRecord, running := b.Volume == v.ID && b.From == v.Node, b.Ended.IsZero()
+			return readsRecord && running && b.StopsServices()
 		})
 	}
 	for _, r := range restores {
-		if r.Staging.Drill || r.Phase > swarm.RestoreSwitching || !IsVolume(r.Volume) {
+		mayReplace := !r.Staging.Drill && r.Phase <= swarm.RestoreSwitching
+		if !mayReplace || !IsVolume(r.Volume) {
 			continue
 		}
 		if !slices.ContainsFunc(records, func(v swarm.KeptVolume) bool { return v.ID == r.Volume && v.Node == r.Node }) {
 			records = append(records, swarm.KeptVolume{ID: r.Volume, Node: r.Node, Created: r.Staging.Began, Held: true, Stamp: r.After, Slots: r.Slots})
 		}
+		if r.Phase < swarm.RestoreHolding {
+			continue
+		}
 		for i, v := range records {
-			if replaced := r.Slots == "" || v.Node == r.Node || v.Slots.Overlaps(r.Slots); v.ID == r.Volume && replaced && r.Phase >= swarm.RestoreHolding {
+			replaced := r.Slots == "" || v.Node == r.Node || v.Slots.Overlaps(r.Slots)
+			if v.ID == r.Volume && replaced {
 				records[i].Held = true
 			}
 		}
