@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/gitswarm/gitswarm/internal/copies"
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/internal/singlewriter"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
@@ -68,6 +69,9 @@ func (r *renderer) claimVolumes(ctx context.Context, p *proposal, c *candidate, 
 		volume := swarm.ServiceID(names.Of(id)).Name()
 		name := swarm.NewVolumeID(c.found.Name, volume)
 		if _, running := p.view.Stack(c.former); names.Resolve(name) == id || !hasData(p.view, names.Resolve(name)) {
+			if hostdir.IsVolume(id) { // a stack that takes the former name cannot choose another for its directory
+				names = names.Rename(names.Resolve(name), names.Of(id))
+			}
 			names = names.Rename(id, name)
 		} else if running && hasData(p.view, id) {
 			return refuse(volume, nameTaken(name, names.Of(id)))
@@ -226,7 +230,9 @@ func promisedTo(record swarm.StackRecord) (ids []swarm.VolumeID) {
 		ids = slices.Clone(record.Problem.Volumes)
 	case record.Transfer != nil && (record.Held() || record.AwaitsBuild()):
 		for _, volume := range record.Transfer.Volumes {
-			ids = append(ids, volume.ID)
+			if !hostdir.IsVolume(volume.ID) { // no stack declares it
+				ids = append(ids, volume.ID)
+			}
 		}
 	}
 	return append(ids, record.Problem.Promised...)

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/control"
-	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -269,21 +268,5 @@ func TestARollbackOntoAMovedDatabaseAdvisesARevert(t *testing.T) {
 	_, err := s.manager.Rollback(t.Context(), "shop", "", "ana")
 	if err == nil || !strings.HasSuffix(err.Error(), "revert the commit that moved it to stack next") {
 		t.Errorf("rollback = %v, want a refusal that advises a revert", err)
-	}
-}
-
-func TestHostDirectoryOfARenamedStackIsFoundByItsName(t *testing.T) {
-	s := newSite(t)
-	s.image("1")
-	file := web("1", "    volumes: [/srv/db:/data]\n")
-	s.push(map[string]string{"shop/compose.yaml": file})
-	s.healthy("shop")
-	s.recordBackup("shop/@srv@db")
-	s.pushAndSync(map[string]string{"shop/compose.yaml": "", "store/compose.yaml": "x-gitswarm: {was: shop}\n" + file})
-	s.healthy("store")
-
-	const id = "store/@srv@db" // what the node and the new backups use
-	if got := ownership.Names(s.config.Store.View().VolumeNames()).Resolve(id); got != id {
-		t.Errorf("the name %s refers to %s, which has only the copies from before the rename", id, got)
 	}
 }

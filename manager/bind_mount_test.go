@@ -1,8 +1,10 @@
 package manager
 
 import (
+	"fmt"
 	"testing"
 
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -45,18 +47,28 @@ func TestServiceStaysOnNodeOfBindMount(t *testing.T) {
 	}
 }
 
-func TestRenamedStackGivesItsHostDirectoryOneName(t *testing.T) {
+func TestHostDirectoryKeepsItsBackupsThroughARename(t *testing.T) {
 	s := newSite(t)
 	s.image("1")
 	s.set("n1", "", func(n *swarm.Node) { n.Description.Level = swarm.Level })
 	file := web("1", "    volumes: [/srv/files:/files]\n")
 	s.push(map[string]string{"shop/compose.yaml": file})
 	s.healthy("shop")
+	const id = "shop/@srv@files"
 	now := s.config.Store.Now()
-	s.propose(store.Command{PutBackup: &swarm.Backup{Volume: "shop/@srv@files", ID: "b", Service: "shop/web", Node: "n1", Began: now, Ended: now}})
-	s.pushAndSync(map[string]string{"shop/compose.yaml": "name: store\nx-gitswarm: {was: shop}\n" + file})
-	s.healthy("store")
-	if name := s.config.Store.View().VolumeName("shop/@srv@files"); name != "shop/@srv@files" {
-		t.Errorf("the old backups are now named %s, which hides the directory's new ones", name)
+	s.propose(store.Command{PutBackup: &swarm.Backup{Volume: id, ID: "b", Service: "shop/web", Node: "n1", Began: now, Ended: now}})
+	for _, step := range []struct{ name, was swarm.StackName }{{"store", "shop"}, {"mall", "store"}, {"shop", "mall"}} {
+		s.pushAndSync(map[string]string{"shop/compose.yaml": fmt.Sprintf("name: %s\nx-gitswarm: {was: %s}\n%s", step.name, step.was, file)})
+		s.healthy(step.name)
+		view := s.config.Store.View()
+		if got := view.ResolveVolume(hostdir.VolumeID(step.name, "/srv/files")); got != id {
+			t.Errorf("the directory of %s has the ID %s, which has no backups", step.name, got)
+		}
+		if view.ResolveVolume(hostdir.VolumeID(step.was, "/srv/files")) == id {
+			t.Errorf("a new stack %s would share the backups", step.was)
+		}
+		if records := view.HostVolumes(); len(records) != 1 || records[0].ID != id || len(view.CopiesOf(id)) != 1 {
+			t.Errorf("%s has the records %+v", step.name, records)
+		}
 	}
 }

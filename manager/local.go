@@ -12,6 +12,7 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -187,7 +188,7 @@ func (m *Manager) LocalCluster(ctx context.Context) (control.LocalCluster, error
 	}
 	renamed := 0 // the next cluster would not find their files
 	for _, name := range view.VolumeNames() {
-		if name.Name != name.ID {
+		if name.Name != name.ID && !hostdir.IsVolume(name.ID) {
 			renamed += len(view.CopiesOf(name.ID))
 		}
 	}

@@ -189,8 +189,7 @@ func (r *renderer) storeRenamed(ctx context.Context, digest swarm.Digest, from, 
 	return r.put(ctx, &stack)
 }
 
-// formerVolumes returns the volumes of the stack that a new one continues, sorted. Host directories are not
-// among them: their IDs follow from the stack's name, so a transferred name would hide the directory behind its old ID.
+// formerVolumes returns the volumes of the stack that a new one continues, sorted.
 func (c *candidate) formerVolumes(view *store.View) (ids []swarm.VolumeID) {
 	if c.former == "" {
 		return nil
@@ -209,10 +208,11 @@ func (c *candidate) formerVolumes(view *store.View) (ids []swarm.VolumeID) {
 	for _, service := range cmp.Or(c.accepted, &swarm.Stack{}).Services { // they may not have been created yet
 		ids = append(ids, ownership.Mounted(c.found.Name, service.Task)...)
 	}
+	for _, root := range hostdir.Roots(cmp.Or(c.accepted, &swarm.Stack{}).Services) {
+		ids = append(ids, view.ResolveVolume(hostdir.VolumeID(c.former, root)))
+	}
 	slices.Sort(ids)
-	return slices.DeleteFunc(slices.Compact(ids), func(id swarm.VolumeID) bool {
-		return view.VolumeOwner(id) != c.former || hostdir.IsVolume(id)
-	})
+	return slices.DeleteFunc(slices.Compact(ids), func(id swarm.VolumeID) bool { return view.VolumeOwner(id) != c.former })
 }
 
 // viewBefore returns the stack that a candidate changes. After a rename, that is the former stack

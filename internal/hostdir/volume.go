@@ -15,6 +15,10 @@ import (
 
 // For backups and restores, a host directory is a volume whose files are elsewhere. Its ID spells out its path, so
 // nodes need no record of it. Its records are derived from the claims and never stored, so nothing moves or deletes it.
+// Like any volume, it keeps its ID when its stack is renamed.
+
+// A Resolver returns the ID of the volume that has a name.
+type Resolver func(name swarm.VolumeID) swarm.VolumeID
 
 // separator stands for a slash in the name of a volume. Compose allows it in no name.
 const separator = "@"
@@ -22,7 +26,8 @@ const separator = "@"
 // maxNameLength leaves room for prefixes in the file names that are derived from the name of a volume.
 const maxNameLength = 200
 
-// VolumeID returns the ID of a stack's host directory: /srv/db of shop is shop/@srv@db.
+// VolumeID returns the name of a stack's host directory: /srv/db of shop is shop/@srv@db. Until a rename, that
+// is also its ID.
 func VolumeID(stack swarm.StackName, dir string) swarm.VolumeID {
 	return swarm.NewVolumeID(stack, VolumeName(dir))
 }
@@ -96,7 +101,7 @@ func isBelow(name, dir string) bool { return strings.HasPrefix(name, dir+"/") }
 
 // AsVolumes returns a stack in which the bind mounts of its Roots are mounts of volumes, so that the code for backups
 // needs no second case. The result must not be deployed: see AsBind. The stack may be nil.
-func AsVolumes(stack *swarm.Stack) *swarm.Stack {
+func AsVolumes(stack *swarm.Stack, resolve Resolver) *swarm.Stack {
 	if stack == nil {
 		return nil
 	}
@@ -106,14 +111,23 @@ func AsVolumes(stack *swarm.Stack) *swarm.Stack {
 	}
 	view := *stack
 	view.Services, view.Volumes = slices.Clone(stack.Services), slices.Clone(stack.Volumes)
+	sources := make(map[string]string, len(roots)) // by the volume's name within the stack
 	for _, root := range roots {
-		view.Volumes = append(view.Volumes, swarm.Volume{Name: VolumeName(root)})
+		volume := swarm.Volume{Name: VolumeName(root)}
+		if id := resolve(VolumeID(stack.Name, root)); id != VolumeID(stack.Name, root) {
+			volume.ID = id
+		}
+		view.Volumes, sources[volume.Name] = append(view.Volumes, volume), cmp.Or(string(volume.ID), volume.Name)
 	}
 	for i := range view.Services {
+		if policy := view.Services[i].Backup; policy != nil && sources[policy.Volume] != "" {
+			view.Services[i].Backup = new(*policy)
+			view.Services[i].Backup.Volume = sources[policy.Volume]
+		}
 		mounts := slices.Clone(view.Services[i].Task.Mounts)
 		for j, m := range mounts {
 			if root := RootOf(roots, Path(m)); isBind(m) && !m.WorkTree && root != "" {
-				mounts[j].Kind, mounts[j].Source = swarm.MountVolume, VolumeName(root)
+				mounts[j].Kind, mounts[j].Source = swarm.MountVolume, sources[VolumeName(root)]
 				mounts[j].Subpath = strings.TrimPrefix(path.Join(strings.TrimPrefix(Path(m), root), m.Subpath), "/")
 				mounts[j].MakeSubpath = m.CreateHost && mounts[j].Subpath != ""
 			}
@@ -131,8 +145,8 @@ func AsBind(m swarm.Mount) swarm.Mount {
 	return m
 }
 
-// VolumeID returns the volume that has the claim's directory, or "" if it cannot be backed up.
-func (c Claim) VolumeID() swarm.VolumeID {
+// VolumeName returns the name of the volume that has the claim's directory, or "" if it cannot be backed up.
+func (c Claim) VolumeName() swarm.VolumeID {
 	if c.Role.Root == "" {
 		return ""
 	}
@@ -141,11 +155,12 @@ func (c Claim) VolumeID() swarm.VolumeID {
 
 // Volumes returns a record for each volume and node that has data, sorted by both. The backups and
 // restores tell which are held. A volume without data has a record while it is being restored.
-func (l Claims) Volumes(backups []swarm.Backup, restores []swarm.Restore) (records []swarm.KeptVolume) {
+func (l Claims) Volumes(resolve Resolver, backups []swarm.Backup, restores []swarm.Restore) (records []swarm.KeptVolume) {
 	for _, c := range l.Current().Where(func(c Claim) bool { return c.Role.Root != "" && c.HasData() }) {
-		at := slices.IndexFunc(records, func(v swarm.KeptVolume) bool { return v.ID == c.VolumeID() && v.Node == c.Node })
+		id := resolve(c.VolumeName())
+		at := slices.IndexFunc(records, func(v swarm.KeptVolume) bool { return v.ID == id && v.Node == c.Node })
 		if at < 0 {
-			at, records = len(records), append(records, swarm.KeptVolume{ID: c.VolumeID(), Node: c.Node, Created: c.Since, StampState: swarm.StampWritten})
+			at, records = len(records), append(records, swarm.KeptVolume{ID: id, Node: c.Node, Created: c.Since, StampState: swarm.StampWritten})
 		}
 		v := &records[at]
 		if c.Slot > 0 {

@@ -27,6 +27,8 @@ func TestVolumeIDSpellsOutItsPath(t *testing.T) {
 	}
 }
 
+func unrenamed(name swarm.VolumeID) swarm.VolumeID { return name }
+
 func binding(name, image string, paths ...string) swarm.Service {
 	s := swarm.Service{Name: name, Replicas: 1}
 	s.Task.Image = image
@@ -49,7 +51,7 @@ func TestOnlyDataDirectoriesThatCanBeReplacedAloneAreVolumes(t *testing.T) {
 	if got, want := Roots(stack.Services), []string{"/opt/web", "/srv/shop/db"}; !slices.Equal(got, want) {
 		t.Fatalf("got %q, want %q", got, want)
 	}
-	web := AsVolumes(stack).Services[3].Task.Mounts
+	web := AsVolumes(stack, unrenamed).Services[3].Task.Mounts
 	if m := web[1]; m.Kind != swarm.MountVolume || m.Source != "@opt@web" || m.Subpath != "uploads" {
 		t.Errorf("the inner directory became %+v", m)
 	}
@@ -64,18 +66,18 @@ func TestOnlyCurrentDataHasARecord(t *testing.T) {
 	claim := func(node swarm.NodeID, second int64) Claim {
 		return Claim{Node: node, Path: "/srv/db", Service: "shop/db", Slot: 1, Since: time.Unix(second, 0), Served: true, Role: Role{Data: true, Root: "/srv/db"}}
 	}
-	before, after := Claims{claim("n1", 1)}.Volumes(nil, nil), Claims{claim("n1", 1), claim("n2", 2)}.Volumes(nil, nil)
+	before, after := Claims{claim("n1", 1)}.Volumes(unrenamed, nil, nil), Claims{claim("n1", 1), claim("n2", 2)}.Volumes(unrenamed, nil, nil)
 	if len(before) != 1 || len(after) != 1 || after[0].Node != "n2" || after[0].Stamp.UID == before[0].Stamp.UID {
 		t.Errorf("got %+v, and %+v after a start on another node", before, after)
 	}
 	abandoned := claim("n1", 1)
 	abandoned.Released = true
-	if got := (Claims{abandoned}).Volumes(nil, nil); len(got) > 0 {
+	if got := (Claims{abandoned}).Volumes(unrenamed, nil, nil); len(got) > 0 {
 		t.Errorf("abandoned files have the records %+v", got)
 	}
 	for phase, held := range map[swarm.RestorePhase]bool{swarm.RestorePreparing: false, swarm.RestoreHolding: true, swarm.RestoreSwitching: true, swarm.RestoreResuming: false} {
 		restores := []swarm.Restore{{Volume: "shop/@srv@db", Node: "n1", To: "n2", Phase: phase}}
-		if got := (Claims{claim("n1", 1)}).Volumes(nil, restores); got[0].Held != held {
+		if got := (Claims{claim("n1", 1)}).Volumes(unrenamed, nil, restores); got[0].Held != held {
 			t.Errorf("in phase %d, got %+v", phase, got)
 		}
 	}

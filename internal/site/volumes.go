@@ -276,7 +276,7 @@ func (t *term) eachService(ctx context.Context, view *store.View, revision func(
 		}
 		if content, _ := t.Content(ctx, revision(*stack).Content); content != nil {
 			if !cluster.Rehearsal { // see lostDirectories
-				content = hostdir.AsVolumes(content)
+				content = hostdir.AsVolumes(content, view.ResolveVolume)
 			}
 			for _, service := range content.Services {
 				visit(stack.Name, content, service)

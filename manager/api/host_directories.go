@@ -41,7 +41,7 @@ func (s *Server) abandonDirectory(ctx context.Context, request volumeBody) (*bod
 		return nil, err
 	}
 	for _, c := range records(s.View()).HostDirectories() { // the ID also stands for the directories in it
-		if isPart := c.VolumeID() == hostdir.VolumeID(stack, dir) && c.Path != dir; isPart && c.Node == id && !c.Released {
+		if isPart := c.VolumeName() == hostdir.VolumeID(stack, dir) && c.Path != dir; isPart && c.Node == id && !c.Released {
 			if _, err := directories.AbandonDirectory(ctx, c.Path, id, access.By(ctx)); err != nil {
 				return nil, err
 			}

@@ -70,7 +70,8 @@ func (d directories) awaitHolds(w *scheduler.Wanted, view *store.View, service *
 		held := func(v swarm.KeptVolume) bool {
 			return view.HoldOn(v).Exclusive && (v.Slots == "" || v.Slots.Has(w.Slot) || v.Node == w.Home)
 		}
-		if hostdir.MountsPartOf(&service.Task, root) && slices.ContainsFunc(view.CopiesOf(hostdir.VolumeID(d.stack.Record.Name, root)), held) {
+		id := view.ResolveVolume(hostdir.VolumeID(d.stack.Record.Name, root))
+		if hostdir.MountsPartOf(&service.Task, root) && slices.ContainsFunc(view.CopiesOf(id), held) {
 			w.Blocked = "host directory " + root + " is being backed up or restored"
 		}
 	}

@@ -23,7 +23,8 @@ func (p *Placer) PlaceRestore(view *store.View, stackView reconciler.View, servi
 			wanted.Constraints = append(wanted.Constraints, "node.id!="+string(node.ID))
 		}
 	}
-	stackView.Accepted, stackView.Healthy = hostdir.AsVolumes(stackView.Accepted), hostdir.AsVolumes(stackView.Healthy)
+	stackView.Accepted = hostdir.AsVolumes(stackView.Accepted, view.ResolveVolume)
+	stackView.Healthy = hostdir.AsVolumes(stackView.Healthy, view.ResolveVolume)
 	if r.Staging.Drill {
 		wanted.Home = r.Node
 	} else {

@@ -10,7 +10,7 @@ import (
 
 // withHostVolumes returns the stored records of volumes together with those of host directories, sorted by ID.
 func (s Snapshot) withHostVolumes() []swarm.KeptVolume {
-	derived := s.HostDirectories.Volumes(s.Backups, s.Restores)
+	derived := s.HostDirectories.Volumes(s.resolve, s.Backups, s.Restores)
 	if len(derived) == 0 {
 		return s.Volumes
 	}
@@ -22,7 +22,7 @@ func (s Snapshot) withHostVolumes() []swarm.KeptVolume {
 // volumeContent is ContentOf with the host directories as volumes.
 func (s Snapshot) volumeContent(revision swarm.Rendered) (*swarm.Stack, bool) {
 	content, found := s.ContentOf(revision)
-	return hostdir.AsVolumes(content), found
+	return hostdir.AsVolumes(content, s.resolve), found
 }
 
 // unprotectedDirectories returns the API views of the host directories that have data but are no volumes: see hostdir.Roots.

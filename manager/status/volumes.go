@@ -229,7 +229,7 @@ func (s Snapshot) references() *ownership.References {
 		Stacks: s.Stacks, Names: s.VolumeNames,
 		Content: func(digest swarm.Digest) (*swarm.Stack, bool) {
 			content, found := s.contentWithSteps(swarm.Rendered{Content: digest})
-			return hostdir.AsVolumes(content), found
+			return hostdir.AsVolumes(content, s.resolve), found
 		},
 	}
 	records := make(map[swarm.StackName]*swarm.StackRecord, len(s.Stacks))
@@ -285,6 +285,10 @@ func (s Snapshot) holdOn(v swarm.KeptVolume) ownership.Hold { return ownership.H
 // shown returns the name under which users know a volume.
 func (s Snapshot) shown(id swarm.VolumeID) string {
 	return ownership.Names(s.VolumeNames).Of(id).Shown()
+}
+
+func (s Snapshot) resolve(name swarm.VolumeID) swarm.VolumeID {
+	return ownership.Names(s.VolumeNames).Resolve(name)
 }
 
 func (s Snapshot) owner(id swarm.VolumeID) swarm.StackName {

@@ -22,6 +22,11 @@ func (v *View) VolumeName(id swarm.VolumeID) swarm.VolumeID {
 	return id
 }
 
+// ResolveVolume returns the ID of the volume that has or had a name.
+func (v *View) ResolveVolume(name swarm.VolumeID) swarm.VolumeID {
+	return ownership.Names(v.VolumeNames()).Resolve(name)
+}
+
 // VolumeOwner returns the stack that a volume belongs to.
 func (v *View) VolumeOwner(id swarm.VolumeID) swarm.StackName {
 	return swarm.ServiceID(v.VolumeName(id)).Stack()
@@ -32,7 +37,7 @@ func (v *View) VolumeOwner(id swarm.VolumeID) swarm.StackName {
 func (v *View) VolumesOwnedBy(stack swarm.StackName) []swarm.KeptVolume {
 	owned := slices.DeleteFunc(v.VolumesOf(stack), func(volume swarm.KeptVolume) bool { return v.VolumeName(volume.ID) != volume.ID })
 	for name := range each[swarm.VolumeName](v.txn, tableVolumeNames, byID) {
-		if name.Name != name.ID && swarm.ServiceID(name.Name).Stack() == stack {
+		if name.Name != name.ID && swarm.ServiceID(name.Name).Stack() == stack && !hostdir.IsVolume(name.ID) {
 			owned = append(owned, v.CopiesOf(name.ID)...)
 		}
 	}

@@ -11,20 +11,20 @@ import (
 
 // hostCopiesOf is CopiesOf for a host directory, whose records follow from its claims.
 func (v *View) hostCopiesOf(id swarm.VolumeID) []swarm.KeptVolume {
-	records := v.HostDirectoriesOf(swarm.ServiceID(id).Stack()).Volumes(v.BackupsOf(id), v.RestoresOf(id))
+	records := v.HostDirectoriesOf(v.VolumeOwner(id)).Volumes(v.ResolveVolume, v.BackupsOf(id), v.RestoresOf(id))
 	return slices.DeleteFunc(records, func(record swarm.KeptVolume) bool { return record.ID != id })
 }
 
 // HostVolumes returns the records of all host directories. Volumes leaves them out, so that nothing moves or deletes them.
 func (v *View) HostVolumes() []swarm.KeptVolume {
-	return v.HostDirectories().Volumes(v.Backups(), v.Restores())
+	return v.HostDirectories().Volumes(v.ResolveVolume, v.Backups(), v.Restores())
 }
 
 // putHostVolume is putVolume for a host directory that a site recovery knows only from a backup. The claim has no
 // service, so whichever mounts the directory waits for it.
 func (ch *change) putHostVolume(volume swarm.KeptVolume) {
 	root, _ := hostdir.PathOf(volume.ID)
-	stack := swarm.ServiceID(volume.ID).Stack()
+	stack := ch.view().VolumeOwner(volume.ID)
 	for _, slot := range cmp.Or(volume.Slots, swarm.NewSlotSet(1)).List() {
 		put(ch.txn, tableHostDirectories, hostdir.Claim{
 			Node: volume.Node, Path: root, Service: swarm.NewServiceID(stack, ""), Slot: slot, Since: volume.Created, Served: true,
@@ -38,9 +38,9 @@ func (ch *change) putHostVolume(volume swarm.KeptVolume) {
 // restore's node, and give up the files on any other, which stay where they are.
 func (ch *change) switchHostDirectory(r swarm.Restore) {
 	root, _ := hostdir.PathOf(r.Volume)
-	stack := swarm.ServiceID(r.Volume).Stack()
+	name, stack := ch.view().VolumeName(r.Volume), ch.view().VolumeOwner(r.Volume)
 	all := ch.view().HostDirectoriesOf(stack).Where(func(c hostdir.Claim) bool {
-		return c.VolumeID() == r.Volume && (!c.Role.Separate || r.Slots == "" || r.Slots.Has(c.Slot))
+		return c.VolumeName() == name && (!c.Role.Separate || r.Slots == "" || r.Slots.Has(c.Slot))
 	})
 	restored := all.Current()
 	if len(restored) == 0 && r.Service != "" { // the service has not run yet

@@ -7,7 +7,6 @@ import (
 	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/manager/store"
-	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // leftInPlace returns the files of a host directory that were last given up, by an abandonment or by a restore to
@@ -16,9 +15,9 @@ func leftInPlace(view *store.View, request control.AsideRequest) (left copies.Co
 	if request.ID != "" && request.ID != string(copies.Moved) {
 		return left, false
 	}
-	claims := view.HostDirectoriesOf(swarm.ServiceID(request.Volume).Stack()).Where(func(c hostdir.Claim) bool {
+	claims := view.HostDirectoriesOf(view.VolumeOwner(request.Volume)).Where(func(c hostdir.Claim) bool {
 		_, member := view.Node(c.Node)
-		selected := c.VolumeID() == request.Volume && (request.Node == "" || request.Node == c.Node)
+		selected := c.VolumeName() == view.VolumeName(request.Volume) && (request.Node == "" || request.Node == c.Node)
 		return selected && member && c.Released && !c.Empty && recordOn(view, request.Volume, c.Node).ID == ""
 	})
 	if len(claims) == 0 {
@@ -29,7 +28,7 @@ func leftInPlace(view *store.View, request control.AsideRequest) (left copies.Co
 	for i := range claims {
 		claims[i].Released, claims[i].TakenOver = false, false
 	}
-	record := claims.Volumes(nil, nil)[0]
+	record := claims.Volumes(view.ResolveVolume, nil, nil)[0]
 	return copies.Copy{
 		Volume: request.Volume, ID: string(copies.Moved), Kind: copies.Moved, Node: last.Node, Stamp: record.Stamp, Slots: record.Slots, Taken: last.Abandoned,
 	}, true

@@ -47,7 +47,7 @@ func (p *pauses) acquire(ctx context.Context, volumes []swarm.VolumeID, weight i
 			gate.Release(weight)
 		}
 	}
-	for _, id := range slices.Compact(slices.Sorted(slices.Values(volumes))) {
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(onDisk(volumes)))) {
 		stored, _ := p.gates.LoadOrStore(id, semaphore.NewWeighted(exclusive))
 		gate := stored.(*semaphore.Weighted)
 		if err := gate.Acquire(ctx, weight); err != nil {
@@ -149,12 +149,13 @@ func (r *Runtime) runningContainers() map[swarm.TaskID]string {
 }
 
 func (r *Runtime) writerCgroups(volumes []swarm.VolumeID, readOnly func(swarm.TaskID) bool) (groups []string, err error) {
+	volumes = onDisk(volumes)
 	for id, cid := range r.runningContainers() {
 		mounted, err := r.mountedVolumes(cid)
 		if err != nil {
 			return nil, fmt.Errorf("read volumes of %s: %w", id, err)
 		}
-		if slices.ContainsFunc(mounted, func(v swarm.VolumeID) bool { return slices.Contains(volumes, v) }) && !readOnly(id) {
+		if slices.ContainsFunc(onDisk(mounted), func(v swarm.VolumeID) bool { return slices.Contains(volumes, v) }) && !readOnly(id) {
 			groups = append(groups, r.cgroup(cid))
 		}
 	}

@@ -107,6 +107,18 @@ func (r *Runtime) recordHostVolumes(ctx context.Context, stack swarm.StackName, 
 	return writeRecord(filepath.Join(r.dir(container.ID()), volumesFile), []byte(strings.Join(ids, "\n")))
 }
 
+// onDisk removes the stack from the IDs of host directories, so that those of the same files are equal. The stack
+// of a container differs from that of the ID after a rename.
+func onDisk(ids []swarm.VolumeID) []swarm.VolumeID {
+	ids = slices.Clone(ids)
+	for i, id := range ids {
+		if dir, isHost := hostdir.PathOf(id); isHost {
+			ids[i] = hostdir.VolumeID("", dir)
+		}
+	}
+	return ids
+}
+
 // usersOf returns the tasks that mount a volume. For a host directory, those are the tasks of any stack that mount
 // it or a part of it.
 func usersOf(users map[swarm.VolumeID][]swarm.TaskID, id swarm.VolumeID) (tasks []swarm.TaskID) {

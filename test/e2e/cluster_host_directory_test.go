@@ -119,4 +119,16 @@ func TestHostDirectoryWaitsForADrainedNodeAndIsRestoredToAnother(t *testing.T) {
 	if kept, err := home.Exec(t.Context(), "cat", "/mnt/uploads/file"); err != nil || !strings.Contains(kept, "second") {
 		t.Errorf("the drained node has %q (%v), want its files untouched", kept, err)
 	}
+
+	must(t, c.repo.Write(map[string]string{"shop/compose.yaml": "name: store\nx-gitswarm: {was: shop}\nservices:\n" +
+		"  web: {image: " + c.Registry + "/app:v1, stop_grace_period: 2s, volumes: [/mnt/uploads:/data], deploy: {update_config: {monitor: 0s}}}\n"}))
+	commit, err := c.repo.Push("rename shop")
+	must(t, err)
+	run("status", "--wait", "--revision", commit, "--timeout", "2m")
+	run("exec", "store/web", "--", "/app", "write", "/data/file", "renamed")
+	run("volume", "restore", "/mnt/uploads")
+	c.untilPrints(c.leader(), "first", "exec", "store/web", "--", "/app", "cat", "/data/file")
+	run("volume", "undo", "store/@mnt@uploads")
+	c.untilPrints(c.leader(), "renamed", "exec", "store/web", "--", "/app", "cat", "/data/file")
+	run("volume", "backup", "store")
 }

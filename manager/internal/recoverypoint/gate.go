@@ -57,7 +57,9 @@ func (g *BackupGate) Hold(ctx context.Context, view *store.View, stack *reconcil
 	points = slices.DeleteFunc(points, func(p Point) bool {
 		return p.Free || p.Reason != Migration && Continues(stack.Record)
 	})
-	reason := g.backUp(ctx, view, *stack, points, now)
+	asVolumes := *stack
+	asVolumes.Healthy = hostdir.AsVolumes(stack.Healthy, view.ResolveVolume)
+	reason := g.backUp(ctx, view, asVolumes, points, now)
 	if reason != "" {
 		stack.Obstacles = []string{reason}
 		stack.Barred = slices.ContainsFunc(points, func(p Point) bool { return p.Reason == Migration })
@@ -100,7 +102,7 @@ func completeRounds(state copies.State, stack reconciler.View, volume swarm.Volu
 			member := slices.ContainsFunc(state.Nodes, func(n swarm.Node) bool { return n.ID == part.Node })
 			return part.Slots != "" && member && len(recent.OfSlots(part.Slots)) == 0
 		}
-		policy, has := backuppolicy.Find(backuppolicy.Of(&state.Cluster.Settings, &stack.Record, hostdir.AsVolumes(stack.Healthy).Services), volume)
+		policy, has := backuppolicy.Find(backuppolicy.Of(&state.Cluster.Settings, &stack.Record, stack.Healthy.Services), volume)
 		if has && slices.ContainsFunc(volumeslots.Parts(state.Records, stack.Record, policy.Service, stack.Tasks), lacks) {
 			return attempts
 		}

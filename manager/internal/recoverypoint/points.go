@@ -31,7 +31,8 @@ func (g *BackupGate) RecoveryPoints(ctx context.Context, view *store.View, stack
 	if stack.Record.Preview != nil || stack.Healthy == nil || stack.Accepted == nil {
 		return nil, nil
 	}
-	stack.Healthy, stack.Accepted = hostdir.AsVolumes(stack.Healthy), hostdir.AsVolumes(stack.Accepted)
+	stack.Healthy = hostdir.AsVolumes(stack.Healthy, view.ResolveVolume)
+	stack.Accepted = hostdir.AsVolumes(stack.Accepted, view.ResolveVolume)
 	points, err := g.beforeMigrations(ctx, view, stack)
 	points = slices.Concat(points, beforeMajorVersions(view, stack), beforeImageUpdates(view, stack))
 	slices.SortStableFunc(points, func(a, b Point) int { return cmp.Compare(a.Volume, b.Volume) })
@@ -86,7 +87,7 @@ func (g *BackupGate) beforeMigrations(ctx context.Context, view *store.View, sta
 		if err != nil {
 			return points, fmt.Errorf("read stack %s: %w", other.Name, err)
 		}
-		content = hostdir.AsVolumes(content)
+		content = hostdir.AsVolumes(content, view.ResolveVolume)
 		points = append(points, pointsFor(view, other, content, scope.Volumes(other.Name, content), Migration)...)
 	}
 	return points, nil

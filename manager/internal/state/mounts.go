@@ -26,7 +26,7 @@ func (s *Cluster) MountedOn(view *store.View, node swarm.NodeID, ids []swarm.Vol
 func (s *Cluster) binds(view *store.View, task swarm.Task, ids []swarm.VolumeID) bool {
 	return slices.ContainsFunc(ids, func(id swarm.VolumeID) bool {
 		root, isHost := hostdir.PathOf(id)
-		if !isHost || swarm.ServiceID(id).Stack() != task.Service.Stack() {
+		if !isHost || view.VolumeOwner(id) != task.Service.Stack() {
 			return false
 		}
 		service, found := s.ServiceOfTask(view, task)
@@ -40,7 +40,7 @@ func (s *Cluster) binds(view *store.View, task swarm.Task, ids []swarm.VolumeID)
 // VolumeContent is Content for the code that backs up and restores, to which host directories are volumes.
 func (s *Cluster) VolumeContent(ctx context.Context, digest swarm.Digest) (*swarm.Stack, error) {
 	stack, err := s.Content(ctx, digest)
-	return hostdir.AsVolumes(stack), err
+	return hostdir.AsVolumes(stack, s.Store.View().ResolveVolume), err
 }
 
 // MountedBy returns the volumes that a task mounts, even if the task no longer matches the current
