@@ -2,16 +2,18 @@ package outage
 
 import (
 	"fmt"
+	"path"
 	"slices"
 
 	"github.com/gitswarm/gitswarm/internal/control/outageplan"
 	"github.com/gitswarm/gitswarm/internal/copies"
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// addVolumes adds the named volumes, except those of previews and of removed stacks.
+// addVolumes adds the volumes and host directories, except those of previews and of removed stacks.
 func (c *comparison) addVolumes() {
 	names := ownership.Names(c.before.VolumeNames)
 	during := c.before
@@ -21,7 +23,8 @@ func (c *comparison) addVolumes() {
 			continue
 		}
 		record, owned := c.before.Record(names.Owner(v.ID))
-		if record.Preview != nil || c.request.Shows != nil && (!owned || !c.request.Shows(record)) {
+		hidden := c.request.Shows != nil && (!owned || !c.request.Shows(record))
+		if leftBehind := !owned && hostdir.IsVolume(v.ID); record.Preview != nil || hidden || leftBehind {
 			continue
 		}
 		d := outageplan.AffectedData{Kind: "volume", Name: names.Of(v.ID).Shown(), Node: c.before.Hostname(v.Node), Copy: during.NewestCopy(v)}
@@ -66,7 +69,7 @@ func (c *comparison) recordAfter(v swarm.KeptVolume) swarm.KeptVolume {
 // usersOf returns the services of a stack that mount a volume.
 func (c *comparison) usersOf(record swarm.StackRecord, id swarm.VolumeID) (users []swarm.Service) {
 	if content, _ := c.before.ContentOf(status.Target(record)); content != nil {
-		for _, service := range content.Services {
+		for _, service := range hostdir.AsVolumes(content, ownership.Names(c.before.VolumeNames).Resolve).Services {
 			if service.Task.MountsVolume(record.Name, id) {
 				users = append(users, service)
 			}
@@ -101,7 +104,7 @@ func (c *comparison) addData(d outageplan.AffectedData, stack swarm.StackName, u
 	c.report.Data = append(c.report.Data, d)
 }
 
-// addLocalData adds the writable bind mounts of replicas that last ran on a failed node.
+// addLocalData adds the writable bind mounts of replicas that last ran on a failed node, unless they are volumes.
 func (c *comparison) addLocalData(replicas []replica) {
 	for _, r := range replicas {
 		var last swarm.Task
@@ -113,15 +116,25 @@ func (c *comparison) addLocalData(replicas []replica) {
 		if !c.fails(last.Node) || last.Desired == swarm.DesiredRemove {
 			continue
 		}
-		add := func(kind, path, summary string) {
-			name := string(r.Service.Stack()) + "/" + swarm.SlotName(r.Service.Name(), r.Slot) + ":" + path
-			d := outageplan.AffectedData{Kind: kind, Name: name, Node: c.before.Hostname(last.Node), Recovery: outageplan.Lost, Summary: summary}
-			c.addData(d, r.Service.Stack(), []swarm.Service{r.service})
-		}
-		for _, path := range r.service.WrittenFolders() {
-			add("bind-mount", path, "everything, unless the host directory is a shared mount")
+		for _, dir := range r.service.WrittenFolders() {
+			if c.isVolume(r.Service.Stack(), last.Node, dir) {
+				continue
+			}
+			c.addData(outageplan.AffectedData{
+				Kind: "bind-mount", Name: string(r.Service.Stack()) + "/" + swarm.SlotName(r.Service.Name(), r.Slot) + ":" + dir,
+				Node: c.before.Hostname(last.Node), Recovery: outageplan.Lost, Summary: "everything, unless the host directory is a shared mount",
+			}, r.Service.Stack(), []swarm.Service{r.service})
 		}
 	}
+}
+
+// isVolume reports whether a directory of a node is one of a stack's volumes, or part of one.
+func (c *comparison) isVolume(stack swarm.StackName, node swarm.NodeID, dir string) bool {
+	return slices.ContainsFunc(c.before.Volumes, func(v swarm.KeptVolume) bool {
+		root, isHost := hostdir.PathOf(v.ID)
+		contains := isHost && hostdir.RootOf([]string{root}, path.Clean(dir)) != ""
+		return contains && v.Node == node && ownership.Names(c.before.VolumeNames).Owner(v.ID) == stack
+	})
 }
 
 // addImages adds the built and pushed images that services use, and that only failed nodes keep.

@@ -89,6 +89,17 @@ func TestHostDirectoriesAndImagesWithoutACopyAreReported(t *testing.T) {
 	}
 }
 
+func TestHostDirectoryIsListedOnceWithItsBackup(t *testing.T) {
+	s := shop(swarm.Service{Name: "db", Task: swarm.TaskSpec{Mounts: []swarm.Mount{
+		{Kind: swarm.MountBind, Source: "/srv/db", Target: "/data"}, {Kind: swarm.MountBind, Source: "/srv/db/wal", Target: "/wal"},
+	}}})
+	s.Volumes = []swarm.KeptVolume{{ID: "removed/@srv@old", Node: "w1"}, {ID: "shop/@srv@db", Node: "w1"}}
+	s.Backups = []swarm.Backup{{Volume: "shop/@srv@db", From: "w1", Node: "w3", Began: noon, Ended: noon}}
+	if data := without(s, "w1").Data; len(data) != 1 || data[0].Recovery != outageplan.ByBackup {
+		t.Errorf("data = %+v, want only the volume, with its backup", data)
+	}
+}
+
 func TestLeasedServiceStopsWithTheManagersQuorum(t *testing.T) {
 	p := without(shop(swarm.Service{Name: "db", Task: swarm.TaskSpec{Leased: true}}, swarm.Service{Name: "web"}), "w3")
 	if len(p.Services) != 1 || p.Services[0].Service != "shop/db" || p.Services[0].Outcome != outageplan.Down || !strings.Contains(p.Services[0].Summary, "lease") {
