@@ -25,7 +25,6 @@ type nodeExtensions struct {
 	offsite   offsiteNodes
 	transfers copyTransferrer
 	live      livePacker
-	snapshots snapshotter
 }
 
 type (
@@ -52,10 +51,6 @@ type (
 	livePacker interface {
 		PackVolumeInUse(ctx context.Context, node swarm.NodeID, volume swarm.VolumeID, to io.Writer) (swarm.Digest, error)
 	}
-	snapshotter interface {
-		PackLive(ctx context.Context, node swarm.NodeID, volume swarm.VolumeID, to io.Writer) (swarm.Digest, error)
-		HasFiles(ctx context.Context, node swarm.NodeID, volume swarm.VolumeID) (bool, error)
-	}
 	offsiteNodes interface {
 		// Offsite sends a request to a node and waits for the result. The output receives the archive
 		// of swarm.PackSnapshot, and may otherwise be nil.
@@ -65,7 +60,7 @@ type (
 
 func (m *Controller) extensions() (e nodeExtensions) {
 	if d, ok := m.Nodes.(*dispatcher.Dispatcher); ok {
-		return nodeExtensions{d, d, d, d, d, d, d, d, d} // without keys, so that the compiler checks every field
+		return nodeExtensions{d, d, d, d, d, d, d, d} // without keys, so that the compiler checks every field
 	}
 	e.volumes, _ = m.Nodes.(volumeMeter)
 	e.space, _ = m.Nodes.(spaceMeter)
@@ -75,7 +70,6 @@ func (m *Controller) extensions() (e nodeExtensions) {
 	e.offsite, _ = m.Nodes.(offsiteNodes)
 	e.transfers, _ = m.Nodes.(copyTransferrer)
 	e.live, _ = m.Nodes.(livePacker)
-	e.snapshots, _ = m.Nodes.(snapshotter)
 	return e
 }
 

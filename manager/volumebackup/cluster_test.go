@@ -150,6 +150,15 @@ func (a *agents) PackVolume(ctx context.Context, node swarm.NodeID, _ swarm.Volu
 	return swarm.Digest("tree:" + data), errors.Join(err, a.enter(ctx, "pack", node))
 }
 
+// PackLive and HasFiles keep default backups of files out of the tests that do not use liveAgents.
+func (*agents) PackLive(context.Context, swarm.NodeID, swarm.VolumeID, io.Writer) (swarm.Digest, error) {
+	return "", errors.ErrUnsupported
+}
+
+func (*agents) HasFiles(context.Context, swarm.NodeID, swarm.VolumeID) (bool, error) {
+	return false, nil
+}
+
 func (a *agents) UnpackVolume(ctx context.Context, node swarm.NodeID, _ swarm.VolumeID, from io.ReadCloser, files swarm.Digest) error {
 	defer from.Close()
 	if err := a.enter(ctx, "unpack", node); err != nil {

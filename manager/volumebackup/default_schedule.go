@@ -106,7 +106,7 @@ func (t *term) hasFiles(ctx context.Context, view *store.View, volume swarm.Kept
 		t.jobs.Start(ctx, key, func(ctx context.Context) error {
 			ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 			defer cancel()
-			found, err := t.extensions().snapshots.HasFiles(ctx, volume.Node, volume.ID)
+			found, err := t.Nodes.HasFiles(ctx, volume.Node, volume.ID)
 			if found {
 				t.filled.Store(key, volume.Created)
 			} else {

@@ -17,7 +17,7 @@ import (
 // copiesLive reports whether a node can make live backups, and all managers can record them.
 func (t *term) copiesLive(view *store.View, id swarm.NodeID) bool {
 	node, _ := view.Node(id)
-	return t.extensions().snapshots != nil && t.Store.Speaks(swarm.DefaultsLevel) && node.Description.Level >= swarm.DefaultsLevel
+	return t.Store.Speaks(swarm.DefaultsLevel) && node.Description.Level >= swarm.DefaultsLevel
 }
 
 // forRecoveryPoint returns the target for a backup that a rollout waits for. It stops no service, and it does not

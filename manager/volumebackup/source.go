@@ -150,7 +150,7 @@ func (t *term) produce(ctx context.Context, backup swarm.Backup, dump *swarm.Exe
 	if dump != nil {
 		err = t.Nodes.Command(ctx, *dump, nil, to)
 	} else if backup.Live {
-		files, err = t.extensions().snapshots.PackLive(ctx, backup.From, backup.Volume, to)
+		files, err = t.Nodes.PackLive(ctx, backup.From, backup.Volume, to)
 	} else if live := t.extensions().live; backup.Temporary && live != nil {
 		files, err = live.PackVolumeInUse(ctx, backup.From, backup.Volume, to)
 	} else if err = t.awaitStopped(ctx, backup); err == nil {

@@ -43,6 +43,9 @@ type Nodes interface {
 	ReadBackup(ctx context.Context, backup swarm.Backup, to io.Writer) error
 	// PackVolume writes an archive of an unused volume and returns the digest of its files.
 	PackVolume(ctx context.Context, node swarm.NodeID, volume swarm.VolumeID, to io.Writer) (swarm.Digest, error)
+	// PackLive is PackVolume for a crash-consistent snapshot of a volume in use.
+	PackLive(ctx context.Context, node swarm.NodeID, volume swarm.VolumeID, to io.Writer) (swarm.Digest, error)
+	HasFiles(ctx context.Context, node swarm.NodeID, volume swarm.VolumeID) (bool, error)
 	// UnpackVolume atomically creates a volume from the output of PackVolume. It closes the reader.
 	UnpackVolume(ctx context.Context, node swarm.NodeID, volume swarm.VolumeID, from io.ReadCloser, files swarm.Digest) error
 	// ServeBackup sends a node a request that transfers no data, such as deleting a backup.
