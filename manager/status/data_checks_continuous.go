@@ -98,7 +98,7 @@ func (p *protected) checkContinuous(service swarm.Service) DataCheck {
 	return behind
 }
 
-// describeSlot says where the log of a window waits, if its server has answered.
+// describeSlot describes where the log of a window waits, if its server has responded.
 func describeSlot(w continuous.Window) string {
 	if w.Server.System == "" {
 		return ""
@@ -176,7 +176,7 @@ func (p *protected) checkWindowDrill() DataCheck {
 	}
 }
 
-// windowWarnings reports what continuous backups and dumps leave out. That may be deliberate, so it is no failing check.
+// windowWarnings reports what continuous backups and dumps leave out. That may be deliberate, so no check fails.
 func (s Snapshot) windowWarnings() (found []Problem) {
 	found = s.dumpWarnings()
 	for _, w := range s.Windows {

@@ -11,14 +11,14 @@ import (
 var codeNoBackup = define(Definition{
 	Code: "no-backup", Kind: "WARN", Severity: Info,
 	Meaning: "The default backups have not given a volume a recent copy that would survive the loss of its node.",
-	Remedy:  "Do what the message says, or set `backup: false` in the service's `x-gitswarm` if the data need not be kept.",
+	Remedy:  "Follow the advice in the message, or set `backup: false` in the service's `x-gitswarm` if the data need not be kept.",
 })
 
 // maxListedVolumes is how many volumes a note names.
 const maxListedVolumes = 3
 
-// defaultBackupNotes has at most one line for each volume with an automatic policy. Nobody has asked for those
-// backups, so their trouble is a note, which fails nothing. The volumes that only lack a bucket share their stack's line.
+// defaultBackupNotes has at most one line for each volume with an automatic policy. Those backups are
+// only a default, so their trouble is a note, which fails nothing. The volumes that only lack a bucket share their stack's line.
 func (s Snapshot) defaultBackupNotes() (found []Problem) {
 	for _, r := range s.examined() {
 		var local []string

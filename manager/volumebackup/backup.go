@@ -37,7 +37,7 @@ func (m *Controller) BeginRecoveryPoint(ctx context.Context, volume swarm.Volume
 	return m.beginVolume(ctx, volume, backupRequest{swarm.RecoveryPoint, reason})
 }
 
-// backupRequest says why a backup is made outside its schedule.
+// backupRequest is the reason why a backup is made outside its schedule.
 type backupRequest struct {
 	kind swarm.BackupKind
 	by   string

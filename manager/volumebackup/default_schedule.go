@@ -13,7 +13,7 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// This file schedules the backups that nobody has asked for. They wait for other work, and give way to it.
+// This file schedules the default backups. They wait for other work, and give way to it.
 
 const (
 	// All volumes are due at midnight, and after an upgrade. These limit the default backups that run at once.

@@ -21,10 +21,10 @@ var keepManual = swarm.BackupPolicy{Keep: 30}
 // leftBehindFor is how long the default backups and recovery points of a deleted volume are kept.
 const leftBehindFor = 30 * 24 * time.Hour
 
-// unasked reports whether nobody has asked for a backup.
+// unasked reports whether a backup is automatic: a default backup or a recovery point.
 func unasked(b swarm.Backup) bool { return b.Kind == swarm.DefaultBackup || isRecoveryPoint(b) }
 
-// withRoomFor returns the nodes that may store a backup. Those that nobody has asked for take at most a third of the
+// withRoomFor returns the nodes that may store a backup. Default backups take at most a third of the
 // space that a node would otherwise have free. A rollout waits for a recovery point, so that may take half of what is left.
 func (t *term) withRoomFor(ctx context.Context, view *store.View, backup swarm.Backup, nodes []candidate) ([]candidate, error) {
 	if !unasked(backup) || len(nodes) == 0 {
@@ -69,7 +69,7 @@ func expiredByDefault(policy swarm.BackupPolicy, backups []swarm.Backup, records
 	})
 }
 
-// crowdedOut returns the backups on nodes that nobody has asked for and that go early, because their node is low on
+// crowdedOut returns the automatic backups on nodes that are deleted early, because their node is low on
 // space or the next backup did not fit. The newest of each kind stays.
 func crowdedOut(view *store.View, s target, makers backupMakers) []swarm.Backup {
 	backups := ownBackups(view, s, makers)
@@ -86,7 +86,7 @@ func crowdedOut(view *store.View, s target, makers backupMakers) []swarm.Backup 
 	})
 }
 
-// pruneLeftBehind deletes the old backups that nobody has asked for of volumes that no node has and no stack
+// pruneLeftBehind deletes the old automatic backups of volumes that no node has and no stack
 // writes. The last one takes the volume's recovery windows with it.
 func (t *term) pruneLeftBehind(ctx context.Context, makers backupMakers) error {
 	var errs []error

@@ -37,7 +37,7 @@ func (t *term) forRecoveryPoint(view *store.View, s target, canWait bool) target
 	return s
 }
 
-// writeOrFallBack is write for a backup outside a set. If nobody has chosen a dump, a live backup takes its place
+// writeOrFallBack is write for a backup outside a set. If a dump is only the default, a live backup takes its place
 // when it would be incomplete or when it fails, as in an image without a client or with an unknown password.
 func (t *term) writeOrFallBack(ctx context.Context, backup *swarm.Backup, s target, task swarm.TaskID) error {
 	if backup.Live {

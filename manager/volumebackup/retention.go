@@ -9,7 +9,7 @@ import (
 
 // This file implements backup retention. It is pure: all state and the current time are arguments.
 
-// keepRecoveryPoints bounds a volume's recovery points whatever its policy says. Every release with a pre_start
+// keepRecoveryPoints bounds a volume's recovery points regardless of its policy. Every release with a pre_start
 // step makes one, so there must be room for several attempts at a fix after the release that did the harm.
 var keepRecoveryPoints = swarm.BackupPolicy{Keep: 10, KeepFor: 14 * 24 * time.Hour}
 

@@ -114,7 +114,7 @@ func TestStackBackupDumpsWhileTheWritersOfFilesAreStopped(t *testing.T) {
 		c.want("running during the dump", c.serving(), "n1")
 		release()
 		c.advance(time.Minute)
-		c.want("result", fmt.Sprint(err, set.Stops, set.Skipped), "<nil> [shop/web] [{/srv/media it is a host directory that cannot be restored by itself}]")
+		c.want("result", fmt.Sprint(err, set.Stops, set.Skipped), "<nil> [shop/web] [{/srv/media it is a host directory that cannot be restored separately}]")
 		c.want("state", c.state(), "rows, photos; []; 2 running")
 		c.want("backups", len(only(c.Backups(), isManual)), 2)
 		for _, b := range only(c.Backups(), isManual) {

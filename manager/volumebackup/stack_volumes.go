@@ -57,7 +57,7 @@ func (d *stackData) addMount(view *store.View, service swarm.Service, m swarm.Mo
 	kept, _ := placement.VolumesNamed(view, id)
 	switch name := view.VolumeName(id).Shown(); {
 	case m.Kind == swarm.MountBind && m.WrittenData(d.record.Name) != "":
-		d.skip(m.Source, "it is a host directory that cannot be restored by itself")
+		d.skip(m.Source, "it is a host directory that cannot be restored separately")
 	case hostdir.IsVolume(id) && len(copiesOf(view, id)) == 0:
 		d.skip(hostdir.AsBind(m).Source, "it has no files, or is a network share")
 	case m.Filesystem != "" && m.Filesystem != "tmpfs":

@@ -84,7 +84,7 @@ func wantedWindows(view *store.View, targets []target, complete bool, before *wi
 	return wanted
 }
 
-// mayFollowLog reports whether continuous backups that nobody has asked for are tried. They need a bucket, and a
+// mayFollowLog reports whether default continuous backups are tried. They need a bucket, and a
 // dump as proof that the container has PostgreSQL's clients and that they can log in.
 func mayFollowLog(view *store.View, s target) bool {
 	_, writable := windowTarget(view, s)

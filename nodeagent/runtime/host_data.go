@@ -13,7 +13,7 @@ func requireFiles(mounts []swarm.Mount) error {
 	for _, mount := range mounts {
 		if !hasFiles(mount.Source) {
 			return environmentError("host directory %s is missing or empty here, and the replica's data is on the node where it last ran; "+
-				"`gitswarm status` shows how to go on", mount.Source)
+				"`gitswarm status` shows what to do", mount.Source)
 		}
 	}
 	return nil

@@ -264,7 +264,7 @@ func (v *volumeStore) initialize(ctx context.Context, b *blueprint, im *image, m
 		at.sub = filepath.Clean(m.Subpath)
 	case m.Subpath != "":
 		if at.sub, err = partOf(path, m.Subpath); err != nil || at.sub == "" {
-			return err // whoever mounts it says what is missing
+			return err // the caller that mounts it reports what is missing
 		}
 	}
 	fromHost := false
