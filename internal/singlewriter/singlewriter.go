@@ -4,6 +4,7 @@ package singlewriter
 
 import (
 	"fmt"
+	"path"
 	"slices"
 
 	"github.com/gitswarm/gitswarm/internal/dbserver"
@@ -14,7 +15,18 @@ import (
 // database server always must, regardless of its Compose file.
 func Required(service *swarm.Service) bool {
 	_, alone := service.WritesAlone()
-	return alone || PerReplica(service) || len(dbserver.FilesOf("", service)) > 0
+	return alone || PerReplica(service) || len(dbserver.FilesOf("", service)) > 0 || writesSQLiteFile(service)
+}
+
+// writesSQLiteFile reports whether a single replica mounts a host's file that is named like an SQLite database. Two
+// containers would each have their own journal for it.
+func writesSQLiteFile(service *swarm.Service) bool {
+	if service.Overlap || service.Replicas > 1 {
+		return false
+	}
+	return slices.ContainsFunc(service.Task.Mounts, func(m swarm.Mount) bool {
+		return m.Kind == swarm.MountBind && !m.ReadOnly && slices.Contains([]string{".db", ".sqlite", ".sqlite3"}, path.Ext(m.Source))
+	})
 }
 
 // PerReplica reports whether each of a service's several replicas has data of its own: a directory for its
