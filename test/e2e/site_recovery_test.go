@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -33,12 +34,14 @@ func TestSiteIsRestoredFromTheBucket(t *testing.T) {
 	s.deployStack("pinned", "placement: {constraints: [node.labels.disk == ssd]}", withBackup)
 	s.deployStack("cache", onManager, withoutBackup)
 	s.deployStack("survivor", "placement: {constraints: [node.hostname == "+s.worker.Name+"]}", withBackup)
+	s.deployStack("host", onManager, withBackup)
 	state := s.backUpState()
+	s.deployStack("hostlate", onManager, "")
 	s.deployStack("late", onManager, withBackup) // known only to the bucket's catalog and to git
-	for _, stack := range []string{"global", "plain", "pinned", "survivor", "late"} {
+	for _, stack := range []string{"global", "plain", "pinned", "survivor", "late", "host", "hostlate"} {
 		s.write(stack, "backed up")
 		s.until(stack+" is backed up", func() bool {
-			_, exit := s.old.Run(t.Context(), "volume", "backup", stack+"/data")
+			_, exit := s.old.Run(t.Context(), "volume", "backup", cmp.Or(directoryOf(stack), stack+"/data"))
 			return exit == 0
 		})
 	}
@@ -59,6 +62,7 @@ func TestSiteIsRestoredFromTheBucket(t *testing.T) {
 		"service pinned/app needs a node with node.labels.disk", "volume late/data is not restored", "volume survivor/data is not restored")
 	s.expectNote(s.fresh, "plain", "backed up")
 	s.expectNote(s.fresh, "global", "backed up")
+	s.expectNote(s.fresh, "host", "backed up")
 	for _, stack := range []string{"pinned", "cache"} {
 		if _, exit := s.fresh.Run(t.Context(), "exec", stack+"/app", "--", "true"); exit == 0 {
 			t.Errorf("%s started without its data", stack)
@@ -71,10 +75,11 @@ func TestSiteIsRestoredFromTheBucket(t *testing.T) {
 	s.expectNote(s.fresh, "survivor", "newer")
 	must(t, unblockGit())
 	s.expectNote(s.fresh, "late", "backed up")
+	s.expectNote(s.fresh, "hostlate", "backed up")
 	must(t, s.spare.Join("worker", s.fresh, lab.Typed(t.Context())))
 	s.on(s.fresh, 0, "node", "label", s.spare.Name, "disk=ssd")
 	s.on(s.fresh, 0, "volume", "release", "cache/data")
-	expect(t, "the finished recovery", s.on(s.fresh, 0, "restore", "--follow"), "4 of 6 volumes restored")
+	expect(t, "the finished recovery", s.on(s.fresh, 0, "restore", "--follow"), "6 of 8 volumes restored")
 	s.expectNote(s.fresh, "pinned", "backed up")
 	s.restoreAsFile(s.backUpStateOn(s.fresh))
 }
@@ -101,7 +106,7 @@ func newSite(t *testing.T) *site {
 	t.Cleanup(stop)
 	s.endpoint = "http://" + address
 	for _, h := range s.Hosts {
-		must(t, h.StartDaemon(t.Context()))
+		s.start(h)
 	}
 	s.on(s.old, 0, "init", "--advertise", s.old.Address)
 	must(t, s.worker.Join("worker", s.old, lab.Typed(t.Context())))
@@ -133,7 +138,22 @@ func (s *site) objects(dir string) []string {
 
 func (s *site) boot(h *lab.Host) {
 	must(s.t, h.Boot())
+	s.start(h)
+}
+
+// start gives a host its own empty /mnt, and starts its daemon.
+func (s *site) start(h *lab.Host) {
+	_, err := h.Exec(s.t.Context(), "mount", "-t", "tmpfs", "tmpfs", "/mnt")
+	must(s.t, err)
 	must(s.t, h.StartDaemon(s.t.Context()))
+}
+
+// directoryOf returns the host directory that has a stack's data, or "" if a named volume has it.
+func directoryOf(stack string) string {
+	if strings.HasPrefix(stack, "host") {
+		return "/mnt/" + stack
+	}
+	return ""
 }
 
 func (s *site) deployStack(stack, deploy, extension string) {
@@ -143,11 +163,11 @@ func (s *site) deployStack(stack, deploy, extension string) {
     image: %s/redis:debian
     entrypoint: [sleep, 1d]
     init: true
-    volumes: ["data:/data"]
+    volumes: ["%s:/data"]
     deploy: {update_config: {monitor: 0s}, %s}
     %s
 volumes: {data: }
-`, s.Registry, deploy, extension)}))
+`, s.Registry, cmp.Or(directoryOf(stack), "data"), deploy, extension)}))
 	commit, err := s.repo.Push(stack)
 	must(s.t, err)
 	s.on(s.old, 0, "status", "--wait", "--revision", commit, "--timeout", "4m")
@@ -195,6 +215,9 @@ func (s *site) rehearse(state string) {
 	expect(s.t, "the list of states", s.restore(s.spare, 0, "--list"), state)
 	s.restore(s.spare, 6, "--rehearsal", "--wait-for-nodes", "0s")
 	s.expectNote(s.spare, "plain", "backed up")
+	if _, err := s.spare.Exec(s.t.Context(), "test", "!", "-e", "/mnt/host/note"); err != nil {
+		s.t.Errorf("the rehearsal has restored a host directory: %v", err)
+	}
 	s.spare.Run(s.t.Context(), "volume", "backup", "plain/data")
 	s.on(s.spare, 1, "backup", "--offsite")
 	if after := s.objects("volumes/"); len(before) == 0 || !slices.Equal(before, after) {
