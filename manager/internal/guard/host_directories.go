@@ -43,6 +43,8 @@ func (k Cluster) unreachableDirectories(c Change) (found []Question) {
 			switch {
 			case node.ID == "" || !claim.HasData():
 				continue
+			case node.AwaitsVolumeReport(): // it was lost with the site, and the directory is restored only once its stack exists
+				continue
 			case !w.Service.Fits(&node):
 				alternative = "change the constraints so that they include " + name
 			case node.Availability == swarm.NodeDrained:
