@@ -2,6 +2,7 @@ package runtime
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
@@ -86,9 +87,15 @@ func TestDeletedDataIsDatedByItsLastChange(t *testing.T) {
 func TestAnUploadedArchiveMustHoldAVolume(t *testing.T) {
 	f := newStagedFixture(t)
 	for name, create := range map[string]func(dir string) error{
-		"volume": func(dir string) error { return os.Mkdir(filepath.Join(dir, dataDir), 0o700) },
-		"other":  func(dir string) error { return os.WriteFile(filepath.Join(dir, "photo"), nil, 0o600) },
-		"link":   func(dir string) error { return os.Symlink(t.TempDir(), filepath.Join(dir, dataDir)) },
+		"volume": func(dir string) error {
+			return errors.Join(os.Mkdir(filepath.Join(dir, dataDir), 0o700), os.MkdirAll(filepath.Join(dir, "journals", "app.db"), 0o700))
+		},
+		"innerlink": func(dir string) error {
+			journals := filepath.Join(dir, "journals")
+			return errors.Join(os.Mkdir(filepath.Join(dir, dataDir), 0o700), os.Mkdir(journals, 0o700), os.Symlink(t.TempDir(), filepath.Join(journals, "app.db")))
+		},
+		"other": func(dir string) error { return os.WriteFile(filepath.Join(dir, "photo"), nil, 0o600) },
+		"link":  func(dir string) error { return os.Symlink(t.TempDir(), filepath.Join(dir, dataDir)) },
 	} {
 		var packed bytes.Buffer
 		dir := t.TempDir()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 
@@ -138,24 +139,26 @@ func checkUnpacked(ctx context.Context, id swarm.VolumeID, dir string, want swar
 	return err
 }
 
-// checkLayout returns an error unless an uploaded archive has unpacked to a data directory and plain files.
-// The node would follow a link there, and mount its target.
+// checkLayout returns an error unless an uploaded archive has unpacked to a data directory, next to which are
+// only plain files and directories, such as kept journals. The node would follow a link there, and mount its target.
 func checkLayout(dir string) error {
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		return err
-	}
 	hasData := false
-	for _, entry := range entries {
-		isData := entry.Name() == dataDir
-		if hasData = hasData || isData; isData && !entry.IsDir() || !isData && !entry.Type().IsRegular() {
-			return fmt.Errorf("the archive is not a volume's backup: unexpected entry %q", entry.Name())
+	err := fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case name == dataDir && entry.IsDir():
+			hasData = true
+			return fs.SkipDir
+		case !entry.IsDir() && !entry.Type().IsRegular():
+			return fmt.Errorf("the archive is not a volume's backup: unexpected entry %q", name)
 		}
-	}
-	if !hasData {
+		return nil
+	})
+	if err == nil && !hasData {
 		return fmt.Errorf("the archive is not a volume's backup: it has no directory %s", dataDir)
 	}
-	return nil
+	return err
 }
 
 // verifyExisting checks that an existing volume has the expected digest and is not mounted by a
