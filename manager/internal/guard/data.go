@@ -85,8 +85,11 @@ func (k Cluster) namesAfter(c Change) ownership.Names {
 func (k Cluster) continues(c Change, mount swarm.Mount) bool {
 	samePath := func(m swarm.Mount) bool { return m.Target == mount.Target }
 	if c.Rollback {
-		replaces := func(w singlewriter.Writer) bool { return slices.ContainsFunc(w.Spec.Mounts, samePath) }
-		return !slices.ContainsFunc(singlewriter.NewWriters(c.Before, c.Next), replaces)
+		return !slices.ContainsFunc(c.Next.Services, func(s swarm.Service) bool {
+			former, _ := c.Before.Service(s.Name)
+			data := c.dataAt(s, mount.Target)
+			return data != "" && data != c.dataAt(former, mount.Target)
+		})
 	}
 	return slices.ContainsFunc(k.Future().receivers(c), func(w singlewriter.Writer) bool {
 		return w.Stack != c.Stack && slices.ContainsFunc(w.Spec.Mounts, func(m swarm.Mount) bool {
