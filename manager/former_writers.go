@@ -165,6 +165,7 @@ func (s *clusterState) possibleWriters(ctx context.Context, view *store.View, re
 		if err != nil {
 			return nil, err
 		}
+		service.Task = service.Task.WithImplicitVolumes(task.Implicit)
 		writers.Services = append(writers.Services, service)
 	}
 	return writers, nil

@@ -59,8 +59,11 @@ func (s *situation) formerWriters(successor *replica, g target) (former []*repli
 		takesOver = takesOver || def != nil && s.seededVolume(g.def, def, nil) != ""
 		superseded := func(t *task) bool {
 			writes := t.Exclusive && t.Status.State.Live() && (def == nil || t.Spec != def.Spec)
-			spec := s.view.Specs[t.Spec] // if its mounts are not known, it must go in any case
-			return writes && (spec == nil || s.writeSameData(&swarm.Service{Task: *spec}, g.def))
+			spec := s.view.Specs[t.Spec]
+			if !writes || spec == nil { // if its mounts are not known, it must go in any case
+				return writes
+			}
+			return s.writeSameData(&swarm.Service{Task: spec.WithImplicitVolumes(t.Implicit)}, g.def)
 		}
 		bySlot := def != nil && singlewriter.PerReplica(def) && singlewriter.PerReplica(g.def)
 		for _, st := range other.extra {

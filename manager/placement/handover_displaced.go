@@ -53,7 +53,7 @@ func (h *handovers) withLeftoverWriters() *swarm.Stack {
 	all := *h.stack.Healthy
 	for _, t := range h.stack.Tasks {
 		if spec := h.stack.Specs[t.Spec]; spec != nil && t.Exclusive && t.Run == nil && t.Status.State.Live() {
-			writer := swarm.Service{Name: t.Service.Name(), Replicas: 1, Task: swarm.TaskSpec{Mounts: spec.Mounts}}
+			writer := swarm.Service{Name: t.Service.Name(), Replicas: 1, Task: swarm.TaskSpec{Mounts: spec.WithImplicitVolumes(t.Implicit).Mounts}}
 			all.Services = append(slices.Clip(all.Services), writer)
 		}
 	}
