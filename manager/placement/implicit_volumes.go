@@ -26,7 +26,11 @@ func pinToImplicitVolumes(w *scheduler.Wanted, view *store.View, stackView recon
 			blockGlobal(w, view, stackView, task, id, kept)
 		case !pinToData(w, view, stackView, service, id, kept):
 			awaitExamination(w, stackView, task, mount)
-			avoidPeers(w, view, stackView, service, id)
+			peers, scaledAway := volumeslots.Peers(id, stackView.Record, service, view.VolumesOwnedBy(task.Service.Stack()))
+			avoidIdleCopies(w, view, stackView, service, id, peers, peers)
+			for _, peer := range scaledAway {
+				w.Failing = append(w.Failing, peer.Node) // tried last
+			}
 		}
 	}
 	if service.Mode.PerNode() || !slices.ContainsFunc(stacksOf(stackView), hasSidecars) {
@@ -41,18 +45,6 @@ func pinToImplicitVolumes(w *scheduler.Wanted, view *store.View, stackView recon
 				w.Volumes = append(w.Volumes, kept...)
 			}
 		}
-	}
-}
-
-// avoidPeers keeps a replica without data off the nodes that other replicas need for theirs, also while those are stopped.
-func avoidPeers(w *scheduler.Wanted, view *store.View, stackView reconciler.View, service swarm.Service, id swarm.VolumeID) {
-	var peers []swarm.KeptVolume
-	for _, node := range volumeslots.NodesOfPeers(id, stackView.Record, service, view.VolumesOwnedBy(stackView.Record.Name)) {
-		peers = append(peers, swarm.KeptVolume{Node: node})
-		w.Constraints = append(slices.Clone(w.Constraints), "node.id!="+string(node))
-	}
-	if len(peers) > 0 && !hasFreeNode(view, service, peers) {
-		w.Blocked = cmp.Or(w.Blocked, noNodeWithoutPeer)
 	}
 }
 

@@ -91,8 +91,6 @@ func idleCopies(stackView reconciler.View, task swarm.Task, kept []swarm.KeptVol
 	})
 }
 
-const noNodeWithoutPeer = "every node that could run it has the data of another replica. Add or activate a node"
-
 // avoidIdleCopies makes a new replica try the nodes of idle copies last. One that needs a node of its own never
 // starts on another replica's data, and waits if no other node is left.
 func avoidIdleCopies(w *scheduler.Wanted, view *store.View, stackView reconciler.View, service swarm.Service, id swarm.VolumeID, kept, idle []swarm.KeptVolume) {
@@ -108,7 +106,7 @@ func avoidIdleCopies(w *scheduler.Wanted, view *store.View, stackView reconciler
 	if hasFreeNode(view, service, kept) {
 		return
 	}
-	reason := noNodeWithoutPeer
+	reason := "every node that could run it has the data of another replica. Add or activate a node"
 	wanted := volumeslots.Wanted(stackView.Record, service, stackView.Tasks)
 	for _, v := range idle { // a replica that only waits for its node needs its data
 		if host, known := view.Node(v.Node); known && !v.Slots.Overlaps(wanted) {

@@ -155,13 +155,14 @@ func (s Snapshot) roomOption(r swarm.StackRecord, v swarm.KeptVolume) (option Op
 	option = Option{Kind: "place", Text: "Add a node that can run " + users[0].Name + ", because none of the others can take this data"}
 	for i := range s.Nodes {
 		node := &s.Nodes[i]
-		taken := slices.ContainsFunc(s.recordsOf(v.ID), func(other swarm.KeptVolume) bool { return other.Node == node.ID && other.Current() })
+		isThere := func(other swarm.KeptVolume) bool { return other.Node == node.ID && other.Current() }
+		taken := slices.ContainsFunc(s.recordsOf(v.ID), isThere)
 		refuses := func(service swarm.Service) bool {
 			changed, stays := next.Service(service.Name)
 			fits := service.Fits(node) || stays && changed.Fits(node)
 			mustRun := service.Quorum != "" && !r.IsStopped() // the restore would have to stop the member that is there
-			hasPeer := slices.Contains(volumeslots.NodesOfPeers(v.ID, r, service, s.Volumes), node.ID)
-			return !fits || hasPeer || taken && (!canShare || mustRun || service.MaxPerNode == 1)
+			peers, _ := volumeslots.Peers(v.ID, r, service, s.Volumes)
+			return !fits || slices.ContainsFunc(peers, isThere) || taken && (!canShare || mustRun || service.MaxPerNode == 1)
 		}
 		switch {
 		case node.State == swarm.NodeDown || slices.ContainsFunc(users, refuses):

@@ -206,7 +206,10 @@ func (t *term) placeSlots(ctx context.Context, view *store.View, l layout, job *
 	}
 	if job.To == "" {
 		record, _ := view.Stack(l.stack)
-		taken = append(taken, volumeslots.NodesOfPeers(l.id, record, job.service, view.VolumesOwnedBy(l.stack))...)
+		peers, _ := volumeslots.Peers(l.id, record, job.service, view.VolumesOwnedBy(l.stack))
+		for _, peer := range peers {
+			taken = append(taken, peer.Node)
+		}
 	}
 	stack, err := disruption.Load(ctx, view, t.contents, job.Service.Stack())
 	if err != nil {

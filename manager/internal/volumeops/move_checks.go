@@ -12,6 +12,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/util/bytesize"
 	"github.com/gitswarm/gitswarm/internal/util/errtext"
+	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/internal/state"
@@ -70,8 +71,27 @@ func (c *Controller) checkDestination(ctx context.Context, view *store.View, tas
 		if err := checkNameFree(view, id, to); err != nil && (!synced || !hasOldCopy(view, id, to)) {
 			return err
 		}
+		if err := c.checkNoPeer(ctx, view, tasks, id, to); err != nil {
+			return err
+		}
 	}
 	return c.checkRunnable(ctx, view, tasks, group, to)
+}
+
+// checkNoPeer returns an error if another replica needs a node for its own implicit volume.
+func (c *Controller) checkNoPeer(ctx context.Context, view *store.View, tasks []swarm.Task, id swarm.VolumeID, to swarm.NodeID) error {
+	for _, task := range tasks {
+		service, _ := c.serviceAfterMove(ctx, view, task)
+		record, _ := view.Stack(task.Service.Stack())
+		wanted, scaledAway := volumeslots.Peers(id, record, service, view.VolumesOwnedBy(record.Name))
+		for _, peer := range slices.Concat(wanted, scaledAway) {
+			if peer.Node == to {
+				return fmt.Errorf("node %s has volume %s of another replica, and can run only one of them; choose a node without one, see `gitswarm volume ls`",
+					state.Hostname(view, to), view.VolumeName(peer.ID).Shown())
+			}
+		}
+	}
+	return nil
 }
 
 func (c *Controller) checkRunnable(ctx context.Context, view *store.View, tasks []swarm.Task, group []swarm.VolumeID, to swarm.NodeID) error {
