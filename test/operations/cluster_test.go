@@ -145,7 +145,8 @@ func (c *container) takeSlot() {
 
 // spec summarizes what a container was created from.
 func (c container) spec() string {
-	return fmt.Sprint(c.env, c.secret, c.privileged, c.volume)
+	volume, _ := swarm.VolumeID(c.volume).SplitSlot() // each replica has its own anonymous volume
+	return fmt.Sprint(c.env, c.secret, c.privileged, volume)
 }
 
 // mount records that dir is the container's /data, and that the node calls it source.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // data is the model of what databases have written. After each step, each of them writes a row, which
@@ -65,10 +66,10 @@ func names(text, volume string) bool {
 func (d *data) onDisk(volume string) string {
 	for stored, shown := range d.shown {
 		if shown == volume {
-			return stored
+			return modelName(swarm.VolumeID(stored))
 		}
 	}
-	return volume
+	return modelName(swarm.VolumeID(volume))
 }
 
 // nameOf reverses onDisk.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // Values of a service's attribute "volume" for which its Compose file names neither a volume nor a host directory.
@@ -87,6 +88,25 @@ func (w *world) eventuallyListed(k container) bool {
 		ended := !slices.Contains(w.ids(k.service()), k.id)
 		return ended || slices.ContainsFunc(w.volumeList(), func(v api.Volume) bool { return storedName(v) == k.volume })
 	})
+}
+
+// unreportedVolumes returns the volumes that have rows, and that `volume ls` does not show yet.
+func (w *world) unreportedVolumes() (volumes []string) {
+	listed := w.volumeList()
+	for _, k := range w.running {
+		isListed := slices.ContainsFunc(listed, func(v api.Volume) bool { return modelName(swarm.VolumeID(storedName(v))) == k.volume })
+		if k.dir != "" && !isListed && len(k.rows()) > 0 {
+			volumes = append(volumes, w.data.nameOf(k.volume))
+		}
+	}
+	return volumes
+}
+
+// missedFirstWrite reports whether a push asks for more than its plan only because of unreported volumes.
+func (p plan) missedFirstWrite(announced, asked []risk) bool {
+	return slices.Equal(announced, slices.DeleteFunc(slices.Clone(asked), func(r risk) bool {
+		return slices.ContainsFunc(p.unreported, func(volume string) bool { return names(r.text, volume) })
+	}))
 }
 
 // checkShared verifies that each replica that mounts a database's volume runs on that database's node.
