@@ -246,6 +246,9 @@ func (w *worker) create(ctx context.Context) error {
 	_, c.Secret = secretspec.Ref(w.spec)
 	c.NeedsFiles = w.requiredMounts()
 	w.mu.Unlock()
+	if slices.ContainsFunc(c.Spec.Mounts, func(m swarm.Mount) bool { return m.Kind == swarm.MountVolume }) {
+		c.Renamed = w.agent.renamedTasks(c.Service)
+	}
 	if c.Spec.NetworkOf != "" && c.Spec.Hostname == "" {
 		c.Spec.Hostname = w.agent.hostnameOf(c.Beside) // as in Docker; the shared /etc/hosts has no other
 	}

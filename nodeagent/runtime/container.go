@@ -53,6 +53,7 @@ type Container struct {
 	Beside     swarm.TaskID            // whose processes Spec.PIDOf, and whose memory Spec.IPCOf stands for
 	VolumesOf  swarm.TaskID            // whose anonymous volumes it shares
 	Lineage    swarm.TaskID            // under which its anonymous volumes outlive it; empty if they do not
+	Renamed    []swarm.TaskID          // containers of its service from before their stack was renamed
 	GPUs       []string                // names of those that Spec.GPUs stands for
 	Secret     bool                    // the command and the environment of Spec may be on no disk
 	NeedsFiles []swarm.Mount           // bind mounts that were written on another node, and must not be empty here
@@ -161,6 +162,9 @@ func (r *Runtime) Create(ctx context.Context, c Container) error {
 
 func (r *Runtime) create(ctx context.Context, t *task, c Container) error {
 	if err := r.clear(ctx, t); err != nil { // what an earlier daemon began
+		return err
+	}
+	if err := r.relabel(ctx, c.Renamed, c.Service); err != nil {
 		return err
 	}
 	b, im, err := r.plan(ctx, t, c)

@@ -64,6 +64,20 @@ func (v *volumeStore) former(ctx context.Context, but swarm.TaskID, service swar
 	return nil, nil
 }
 
+// relabel gives containers the current name of their service, so that a successor finds their data.
+func (r *Runtime) relabel(ctx context.Context, ids []swarm.TaskID, service swarm.ServiceID) error {
+	for _, id := range ids {
+		container, err := r.client.LoadContainer(ctx, containerID(id))
+		if err == nil {
+			_, err = container.SetLabels(ctx, map[string]string{serviceLabel: string(service)})
+		}
+		if err != nil && !errdefs.IsNotFound(err) {
+			return environmentError("rename the service of container %s: %w", id, err)
+		}
+	}
+	return nil
+}
+
 // mountedBy lists where a container has something mounted. What is its own, volumes
 // without a name, is as much its data as its layer: own has their folders by target.
 func (v *volumeStore) mountedBy(ctx context.Context, id swarm.TaskID) (targets []string, own map[string]string, err error) {

@@ -123,6 +123,19 @@ func TestAVolumeBeginsWithWhatWasInOneWithoutAName(t *testing.T) {
 	want(t, logOf(t, back.ID), "row", "more")
 }
 
+func TestAVolumeBeginsWithTheDataFromBeforeItsStackWasRenamed(t *testing.T) {
+	w := newWriter(t)
+	old := w.next(oldSpec, "echo row > /store/rows", swarm.Mount{Kind: swarm.MountVolume, Target: "/store"})
+	old.Service = swarm.NewServiceID("former-name", old.Service.Name())
+	start(t, old)
+	ended(t, old.ID)
+	next := w.next(newSpec, "cat /store/rows", swarm.Mount{Kind: swarm.MountVolume, Source: "data", Target: "/store"})
+	next.Renamed = []swarm.TaskID{"former-name/removed.1.abcdefgh", old.ID}
+	start(t, next)
+	ended(t, next.ID)
+	want(t, logOf(t, next.ID), "row")
+}
+
 func TestACopyThatWasCutShortBeginsAnew(t *testing.T) {
 	w := newWriter(t)
 	old := w.next(oldSpec, "echo row > /store/rows")

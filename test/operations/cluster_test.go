@@ -107,6 +107,7 @@ type container struct {
 	rejected   bool              // it has exited at once because of a migration
 	networks   []string          // only in the simulation
 	mounts     map[string]string // likewise: where the test reaches each mount
+	assigned   swarm.Replica     // as the runtime was told when it created the container
 	dataMount  swarm.Mount       // likewise: that of /data
 
 	volume string // what is mounted at /data: STACK/NAME, or a path on the host

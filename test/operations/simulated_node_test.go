@@ -49,7 +49,7 @@ type simulatedNode struct {
 	mu      sync.Mutex
 	created map[swarm.TaskID]container
 	leases  map[swarm.TaskID]*time.Timer
-	started map[string]container // the last one of each replica
+	started map[swarm.Replica]container // the last one of each replica
 }
 
 // fallback embeds the fake runtime deeply enough that the volume store's methods hide its own.
@@ -59,7 +59,7 @@ type fake struct{ *agenttest.Runtime }
 func newSimulatedNode(c *simulatedCluster, name string) *simulatedNode {
 	n := &simulatedNode{
 		cluster: c, images: c.images, name: name, dir: filepath.Join(c.dir, name), booted: time.Now(),
-		created: map[swarm.TaskID]container{}, leases: map[swarm.TaskID]*time.Timer{}, started: map[string]container{},
+		created: map[swarm.TaskID]container{}, leases: map[swarm.TaskID]*time.Timer{}, started: map[swarm.Replica]container{},
 	}
 	n.proxy.cluster, n.proxy.failed, n.proxy.waiting = c, make(chan []swarm.ServiceID, 1), make(chan []swarm.StackName, 1)
 	n.Runtime = agenttest.NewRuntimeFor(100)
@@ -182,7 +182,14 @@ func (n *simulatedNode) behave(c runtime.Container) agenttest.Behaviour {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	k.assigned = swarm.Replica{Service: c.Service, Slot: c.Slot}
 	n.created[c.ID] = k
+	for replica, last := range n.started {
+		if slices.Contains(c.Renamed, swarm.TaskID(last.id)) && replica.Service != c.Service {
+			delete(n.started, replica)
+			n.started[swarm.Replica{Service: c.Service, Slot: replica.Slot}] = last
+		}
+	}
 	if k.oneOff && k.migration() != "" && k.preview() != "" && k.dir != "" {
 		return migrate(k)
 	}
@@ -207,8 +214,8 @@ func (n *simulatedNode) inherit(id swarm.TaskID) {
 	if !created || k.oneOff || k.isStaged() {
 		return
 	}
-	former := n.started[k.replica()]
-	n.started[k.replica()] = k
+	former := n.started[k.assigned]
+	n.started[k.assigned] = k
 	undeclared := func(m swarm.Mount) bool { return m.Implicit != 0 || m.Repository }
 	if k.dataMount.Kind == swarm.MountVolume && !undeclared(k.dataMount) && undeclared(former.dataMount) {
 		for _, row := range former.rows() {
