@@ -91,7 +91,7 @@ func (w *world) bucketFlags(target string) []string {
 // noteTarget records which buckets the cluster has, and which one gets new backups.
 func (w *world) noteTarget(c *command) {
 	switch name := c.target(); {
-	case c.exit != 0:
+	case c.exit != 0, c.has("--help"):
 	case c.is("backup target rm"):
 		if delete(w.targets, name); w.defaultTarget == name {
 			w.defaultTarget = ""

@@ -399,12 +399,11 @@ func (w *world) checkHarmlessCommit(stack string) {
 type plan struct {
 	api.Plan
 	source, text string
-	unreported   []string // the volumes whose first write the cluster had not heard of yet
 }
 
 func (w *world) plans(ref string) (plans []plan) {
 	for _, source := range w.status.Sources {
-		p, r := plan{source: source.ID, unreported: w.unreportedVolumes()}, w.quietly("plan", ref, "--source", source.ID, "-o", "json")
+		p, r := plan{source: source.ID}, w.quietly("plan", ref, "--source", source.ID, "-o", "json")
 		if json.Unmarshal([]byte(r.stdout), &p.Plan) != nil {
 			w.logf("    plan: %s", r.text())
 			w.applies("plan of approvals", "the commit cannot be planned")
@@ -524,7 +523,6 @@ func (w *world) checkPlannedApproval(p plan, st api.Stack) {
 	exemptions := []exemption{
 		skipIf(earlier, "an earlier commit asked for the stack's removal"),
 		skipIf(unbuilt, "a plan cannot know the VOLUME of an image that is not built yet"),
-		skipIf(p.missedFirstWrite(announced, asked), "a volume's first write was reported after the plan"),
 	}
 	for _, other := range w.status.Stacks {
 		_, otherPredicted := p.stack(other.Name)

@@ -47,8 +47,12 @@ func (w *world) checkRecoveryPoints() {
 			skipIf(w.isUnchanged(step.stack()) && w.before.atRest(step.stack()), "no rollout ran the step")) {
 			continue
 		}
+		began := rollout.Began
+		if last := w.before.stack(step.stack()).Rollout; step.at.Before(began) && last != nil && last.Over != nil {
+			began = *last.Over // the step belongs to a rollout that this one has superseded
+		}
 		if !slices.ContainsFunc(w.backupList(), func(b status.Backup) bool {
-			return b.Volume == volume && b.Usable && !b.Began.Before(rollout.Began) && !b.Ended.After(step.at)
+			return b.Volume == volume && b.Usable && !b.Began.Before(began) && !b.Ended.After(step.at)
 		}) {
 			w.fail("recovery point", "%s ran, and no backup of %s had ended since its rollout began", step.id, volume)
 		}

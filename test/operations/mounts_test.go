@@ -4,9 +4,9 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/gitswarm/gitswarm/manager/api"
-	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // Values of a service's attribute "volume" for which its Compose file names neither a volume nor a host directory.
@@ -90,23 +90,15 @@ func (w *world) eventuallyListed(k container) bool {
 	})
 }
 
-// unreportedVolumes returns the volumes that have rows, and that `volume ls` does not show yet.
-func (w *world) unreportedVolumes() (volumes []string) {
-	listed := w.volumeList()
+// awaitFirstWrites gives the nodes the moment that they need to report the last step's rows. In virtual time, a plan
+// or a push would otherwise be simultaneous with them.
+func (w *world) awaitFirstWrites() {
 	for _, k := range w.running {
-		isListed := slices.ContainsFunc(listed, func(v api.Volume) bool { return modelName(swarm.VolumeID(storedName(v))) == k.volume })
-		if k.dir != "" && !isListed && len(k.rows()) > 0 {
-			volumes = append(volumes, w.data.nameOf(k.volume))
+		if k.dir != "" && len(k.rows()) == 1 {
+			time.Sleep(w.pace.poll)
+			return
 		}
 	}
-	return volumes
-}
-
-// missedFirstWrite reports whether a push asks for more than its plan only because of unreported volumes.
-func (p plan) missedFirstWrite(announced, asked []risk) bool {
-	return slices.Equal(announced, slices.DeleteFunc(slices.Clone(asked), func(r risk) bool {
-		return slices.ContainsFunc(p.unreported, func(volume string) bool { return names(r.text, volume) })
-	}))
 }
 
 // checkShared verifies that each replica that mounts a database's volume runs on that database's node.

@@ -35,6 +35,7 @@ func (w *world) forcePush(edit []string) {
 func (w *world) push(id string, edit []string) {
 	var plans []plan
 	if w.hurried == nil { // otherwise the cluster changes between the plan and the push
+		w.awaitFirstWrites()
 		w.repo.setBranch("try", id)
 		plans = w.plans("try")
 	}
