@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/dbserver"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -62,6 +63,22 @@ func writtenVolumes(view *store.View, stack swarm.StackName, mount swarm.Mount) 
 	return slices.DeleteFunc(view.VolumesOwnedBy(stack), func(v swarm.KeptVolume) bool { return !v.Current() || !mount.Provides(stack, v.ID) })
 }
 
+// newImplicitVolumes tells a plan's reader where the data will be that a change newly puts into anonymous volumes.
+func (c *candidate) newImplicitVolumes() (notes []swarm.Finding) {
+	for _, service := range c.stack.Services {
+		last, _ := c.before.Service(service.Name)
+		for _, mount := range service.Task.ImplicitVolumes() {
+			if slices.ContainsFunc(last.Task.ImplicitVolumes(), func(m swarm.Mount) bool { return m.Target == mount.Target }) {
+				continue
+			}
+			notes = append(notes, c.warning(service.Name, "image", fmt.Sprintf(
+				"%s is an anonymous volume, which is kept as volume %s once something writes to it; mount a tmpfs there if it is only a cache",
+				mount.Target, swarm.ImplicitVolumeName(service.Name, mount.Target))))
+		}
+	}
+	return notes
+}
+
 func (c *candidate) warning(service, key, text string) swarm.Finding {
 	file, line := c.place(service, key)
 	return swarm.Finding{Rule: "services." + service + "." + key, Class: swarm.Warned, Service: service, File: file, Line: line, Text: text}
@@ -92,7 +109,7 @@ func (c *candidate) checkImplicitVolumes() {
 }
 
 // nodeWithImplicitData names a node on which any replica has written an implicit volume of a stack, or may have
-// because it has not been examined. It returns "" if there is none.
+// because it has not been examined, or will because it is a database. It returns "" if there is none.
 func nodeWithImplicitData(view *store.View, stack *swarm.Stack, id swarm.VolumeID) string {
 	for _, service := range cmp.Or(stack, &swarm.Stack{}).Services {
 		for _, mount := range service.Task.ImplicitVolumes() {
@@ -102,9 +119,25 @@ func nodeWithImplicitData(view *store.View, stack *swarm.Stack, id swarm.VolumeI
 			if written := writtenVolumes(view, stack.Name, mount); len(written) > 0 {
 				return hostname(view, written[0].Node)
 			}
-			if node := placement.UnexaminedOn(view.Tasks(stack.Name), service.Name); node != "" {
+			tasks := view.Tasks(stack.Name)
+			if node := cmp.Or(placement.UnexaminedOn(tasks, service.Name), nodeOfServer(tasks, &service, mount)); node != "" {
 				return hostname(view, node)
 			}
+		}
+	}
+	return ""
+}
+
+// nodeOfServer returns a node on which a database server runs with its data directory in a mount, or "". Such a
+// server may have rows that it has not written yet: Redis saves them only after minutes, or when it stops.
+func nodeOfServer(tasks []swarm.Task, service *swarm.Service, mount swarm.Mount) swarm.NodeID {
+	server, _ := dbserver.Of(service)
+	if !slices.ContainsFunc(server.Data, func(m swarm.Mount) bool { return m.Target == mount.Target }) {
+		return ""
+	}
+	for _, task := range tasks {
+		if task.Service.Name() == service.Name && task.Run == nil && task.Status.State == swarm.TaskHealthy {
+			return task.Node
 		}
 	}
 	return ""

@@ -39,6 +39,7 @@ const anonymousData = "services: {db: {image: REGISTRY/db:1, deploy: {replicas: 
 func siteWithImageVolumes(t *testing.T, level int, file string) *site {
 	s := newSite(t)
 	s.imageWith("db:1", v1.Config{Volumes: map[string]struct{}{"/data": {}, "/var/cache/db": {}}})
+	s.imageWith("redis:1", v1.Config{Volumes: map[string]struct{}{"/data": {}}})
 	s.join("w1")
 	s.set("n1", "", func(n *swarm.Node) { n.Description.Level = swarm.Level })
 	s.set("w1", "", func(n *swarm.Node) { n.Description.Level = level })
@@ -136,6 +137,16 @@ func TestRenameNeedsApprovalOnlyIfAReplicaHasWritten(t *testing.T) {
 				t.Errorf("the problem is %+v", record.Problem)
 			}
 		})
+	}
+}
+
+func TestRenameOfADatabaseNeedsApprovalBeforeItHasSaved(t *testing.T) {
+	const file = `services: {db: {image: REGISTRY/redis:1, deploy: {update_config: {monitor: 0s}}}}`
+	s := siteWithImageVolumes(t, swarm.Level, file)
+	s.reportWrites(false)
+	s.pushAndSync(map[string]string{"shop/compose.yaml": strings.Replace(file, "{db:", "{queue:", 1)})
+	if record, _ := s.config.Store.View().Stack("shop"); record.Problem == nil || !strings.Contains(record.Problem.Text, "shop/db.data") {
+		t.Errorf("the problem is %+v, want an approval that names the volume", record.Problem)
 	}
 }
 

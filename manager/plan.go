@@ -326,7 +326,7 @@ func (p *planner) stack(ctx context.Context, c *candidate, declared []swarm.Allo
 	stackView.LockHolders = lockHolders(p.view.Keyspace(c.found.Name), stackView.Accepted)
 	stackView.Record.Removing, stackView.Record.ScaleEnds = false, c.plannedScaleEnds(stackView)
 	plan.Plan, plan.Interrupted = reconciler.Diff(stackView), reconciler.Interrupted(stackView)
-	plan.Findings = slices.Concat(plan.Findings, c.backupStops(), c.excludedDirectories(p.view))
+	plan.Findings = slices.Concat(plan.Findings, c.backupStops(), c.newImplicitVolumes(), c.excludedDirectories(p.view))
 	for _, f := range lowMemoryLimits(ctx, p.agents.history, stackView) {
 		f.File, f.Line = c.placeMemoryLimit(f)
 		plan.Findings = append(slices.Clip(plan.Findings), f)
