@@ -285,7 +285,7 @@ func modelName(id swarm.VolumeID) string {
 func (w *world) readDisk(node string) (found []storedCopy) {
 	root := os.DirFS(filepath.Join(w.cluster.dataDir(node), "volumes"))
 	add := func(kind copyKind, volume, id, dir string) {
-		found = append(found, storedCopy{swarm.VolumeID(volume).Shown(), dataCopy{kind: kind, id: id, place: node, rows: rowsIn(root, dir)}})
+		found = append(found, storedCopy{modelName(swarm.VolumeID(volume)), dataCopy{kind: kind, id: id, place: node, rows: rowsIn(root, dir)}})
 	}
 	for _, dir := range parentsOf(root, "[^.]*/*/_data") {
 		add(inPlace, dir, "", dir)

@@ -101,6 +101,12 @@ func (w *world) awaitFirstWrites() {
 	}
 }
 
+// waitsForFirstWrite reports whether status says that a replica waits for a volume whose only row is from the last step.
+func (w *world) waitsForFirstWrite(k container) bool {
+	waits := func(p api.Problem) bool { return p.Kind == "DOWN" && names(p.Text, w.data.nameOf(k.volume)) }
+	return w.git.services()[k.service()].declaresNoVolume() && len(w.data.contents[k.files()]) == 1 && slices.ContainsFunc(w.status.Problems, waits)
+}
+
 // checkShared verifies that each replica that mounts a database's volume runs on that database's node.
 func (w *world) checkShared(k container) {
 	if k.env["SHARED"] == "" || !w.atRest(k.stack()) {

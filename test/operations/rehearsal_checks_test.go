@@ -82,6 +82,9 @@ func (w *world) judgeRehearsal(all *verdicts, p *pullRequest, got listedPreview,
 	win.rehearsal.optional = win.rehearsal.optional || !slices.ContainsFunc(slices.Collect(maps.Values(w.servicesOf(want))), func(s service) bool {
 		return s["image"] == "db" && !w.offerTo(p.name(), s["id"], w.previews.moments[win.since:]).optional
 	})
+	win.rehearsal.optional = win.rehearsal.optional || slices.ContainsFunc(running, func(c container) bool { // its grant was revoked
+		return c.preview() == p.name() && len(seedRows(c.rows())) > 0 && w.offerTo(p.name(), c.env["IDENTITY"], w.previews.moments[win.since:]).optional
+	})
 	silent := seeded && got.isUp() && !w.commentSays(p, "**Data:**")
 	problem := cmp.Or(unless(!silent, "does not name the preview's data"), w.misreport(p, want))
 	if problem != "" {

@@ -98,6 +98,7 @@ func emptiesNodes(w *world, c *command) (problem string) {
 		if replaced() {
 			w.applies("drain replacement")
 		} else if w.applies("drain replacement", nowhere, w.skipInOutage(), skipIf(c.warns("stops these replicas", service), "the command warned that the replica stops"),
+			skipIf(w.waitsForFirstWrite(k), "its first write was simultaneous with the drain, and status says that it waits"),
 			w.skipInOverlap()) && !w.eventually(replaced) {
 			w.fail("drain replacement", "%s has left %s, and does not run elsewhere", k.replica(), k.node)
 		}
