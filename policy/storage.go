@@ -315,11 +315,11 @@ func replaced(after *swarm.Stack, old, now swarm.Service) []swarm.Risk {
 		})
 		if held >= 0 && old.Task.Files[held].Kind == swarm.FileDirectory {
 			text := fmt.Sprintf("%s currently has %s from the repository at %s, which volume %s would replace; the volume starts with a copy of that directory only if the container wrote there",
-				old.Name, old.Task.Files[held].Name, mount.Target, swarm.NewVolumeID(stack, mount.Source))
+				old.Name, old.Task.Files[held].Name, mount.Target, swarm.NewVolumeID(stack, mount.Source).Shown())
 			why = append(why, riskTo(swarm.RiskReplacedFiles, stack, old.Name, mount, text))
 		} else if held >= 0 {
 			text := fmt.Sprintf("%s currently has %s from the repository at %s, which volume %s would replace; files that its container wrote there will be copied into the volume",
-				old.Name, path.Base(old.Task.Files[held].Name), mount.Target, swarm.NewVolumeID(stack, mount.Source))
+				old.Name, path.Base(old.Task.Files[held].Name), mount.Target, swarm.NewVolumeID(stack, mount.Source).Shown())
 			why = append(why, riskTo(swarm.RiskReplacedFiles, stack, old.Name, mount, text))
 		}
 	}
@@ -341,7 +341,9 @@ func (s Storage) joined(after *swarm.Stack, old, now swarm.Service) []swarm.Risk
 	for _, mount := range Inherited(old, now) {
 		id := s.name(after.Name, mount)
 		writer := ""
-		if swarm.ServiceID(id).Stack() != after.Name {
+		if id.Shown() != string(id) { // it belongs to the cluster
+			writer = "other stacks"
+		} else if swarm.ServiceID(id).Stack() != after.Name {
 			writer = "stack " + string(swarm.ServiceID(id).Stack())
 		} else if leavesWorkTree(old, now, mount) {
 			continue // the other services of the stack shared the directory too
@@ -355,7 +357,7 @@ func (s Storage) joined(after *swarm.Stack, old, now swarm.Service) []swarm.Risk
 		}
 		if writer != "" {
 			text := fmt.Sprintf("%s would mount volume %s at %s, which %s can also write to: if both have a file with the same name, only the newer one is kept, and nothing may be copied into a volume that already holds data",
-				now.Name, id, mount.Target, writer)
+				now.Name, id.Shown(), mount.Target, writer)
 			if former := old.Task.CoverOf(mount.Target).Mount; former != nil && former.Implicit != 0 {
 				text += fmt.Sprintf(" or is on another node, so %s may lose sight of its data in volume %s", now.Name, s.name(after.Name, *former))
 			}
