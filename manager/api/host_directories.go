@@ -24,6 +24,17 @@ func directoryNamed(name string) (dir string, stack swarm.StackName) {
 	return "", ""
 }
 
+// refuseMove explains how the files of a host directory get to another node.
+func (s *Server) refuseMove(ctx context.Context, dir string, request moveBody) error {
+	remedy := "no service mounts it, so copy its files yourself"
+	for _, v := range s.snapshot(ctx).VolumesOf() {
+		if mounted, _ := directoryNamed(v.ID); mounted == dir && len(v.Services) > 0 {
+			remedy = fmt.Sprintf("stop its stack, run `gitswarm volume backup %[1]s`, then `gitswarm volume restore %[1]s --node %[2]s`", request.Volume, request.To)
+		}
+	}
+	return Conflict("host directory "+dir+" cannot be moved", remedy)
+}
+
 // abandonDirectory is releaseVolume for a host directory.
 func (s *Server) abandonDirectory(ctx context.Context, request volumeBody) (*body[Done], error) {
 	dir, stack := directoryNamed(request.Volume)

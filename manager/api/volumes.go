@@ -68,8 +68,7 @@ type moveBody struct {
 
 func (s *Server) moveVolume(ctx context.Context, in *struct{ Body moveBody }) (*body[Done], error) {
 	if dir, _ := directoryNamed(in.Body.Volume); dir != "" {
-		return nil, Conflict("host directory "+dir+" cannot be moved",
-			fmt.Sprintf("stop its stack, run `gitswarm volume backup %[1]s`, then `gitswarm volume restore %[1]s --node %[2]s`", in.Body.Volume, in.Body.To))
+		return nil, s.refuseMove(ctx, dir, in.Body)
 	}
 	to, err := s.node(in.Body.To)
 	if err != nil {
