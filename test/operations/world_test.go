@@ -444,6 +444,9 @@ func (w *world) quietPeriod(asBefore bool) time.Duration {
 	if slices.ContainsFunc(w.running, func(c container) bool { return c.slot != "" }) {
 		wait *= 3 // an operation pauses between two members
 	}
+	if w.label == "volume create" { // a commit that waits for it is judged again after a few seconds
+		wait = w.pace.degraded
+	}
 	if w.maySeparate() {
 		wait = w.separationDelay() + w.pace.calm
 	}
