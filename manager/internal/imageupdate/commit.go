@@ -18,7 +18,7 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/gitsync/signature"
-	"github.com/gitswarm/gitswarm/manager/internal/imageupdate/versions"
+	"github.com/gitswarm/gitswarm/internal/imageedit/versions"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )

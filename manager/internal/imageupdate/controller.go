@@ -11,8 +11,8 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/internal/controller"
+	"github.com/gitswarm/gitswarm/internal/imageedit/versions"
 	"github.com/gitswarm/gitswarm/manager/forge"
-	"github.com/gitswarm/gitswarm/manager/internal/imageupdate/versions"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )

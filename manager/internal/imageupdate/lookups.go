@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/imageedit/versions"
 	"github.com/gitswarm/gitswarm/internal/util/backoff"
-	"github.com/gitswarm/gitswarm/manager/internal/imageupdate/versions"
 	"github.com/gitswarm/gitswarm/manager/registry"
 	"github.com/gitswarm/gitswarm/swarm"
 )

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/control"
-	"github.com/gitswarm/gitswarm/manager/internal/imageupdate/versions"
+	"github.com/gitswarm/gitswarm/internal/imageedit/versions"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )

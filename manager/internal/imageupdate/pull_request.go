@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/gitsync"
+	"github.com/gitswarm/gitswarm/internal/imageedit/versions"
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/manager/forge"
-	"github.com/gitswarm/gitswarm/manager/internal/imageupdate/versions"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/gitsync"
-	"github.com/gitswarm/gitswarm/manager/internal/imageupdate/versions"
+	"github.com/gitswarm/gitswarm/internal/imageedit/versions"
 	"github.com/gitswarm/gitswarm/manager/registry"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"

@@ -12,7 +12,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/dbupgrade"
 	"github.com/gitswarm/gitswarm/internal/hostdir"
-	"github.com/gitswarm/gitswarm/manager/internal/imageupdate/versions"
+	"github.com/gitswarm/gitswarm/internal/imageedit/versions"
 	"github.com/gitswarm/gitswarm/manager/internal/migration"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/status"
