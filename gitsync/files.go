@@ -57,7 +57,7 @@ type Folder struct {
 	submodule func(name string) bool
 	outlines  map[string]outline // by file; discovery needs each several times
 
-	// Omit is optional. Discovery does not list the paths that it selects, such as those that git ignores.
+	// Omit is optional. The paths that it selects are absent, such as those that git ignores.
 	Omit func(name string, isDir bool) bool
 }
 
@@ -75,7 +75,7 @@ func (f *Folder) Close() error { return f.root.Close() }
 
 // ReadFile returns the content of a file of at most limit bytes.
 func (f *Folder) ReadFile(path string, limit int64) ([]byte, error) {
-	if err := f.checkNotInSubmodule(path); err != nil {
+	if _, err := f.Stat(path); err != nil {
 		return nil, err
 	}
 	file, err := f.root.Open(onDisk(path))
@@ -98,6 +98,9 @@ func (f *Folder) Stat(path string) (Entry, error) {
 	info, err := f.root.Stat(onDisk(path))
 	if err != nil {
 		return Entry{}, err
+	}
+	if f.Omit != nil && f.Omit(path, info.IsDir()) {
+		return Entry{}, &fs.PathError{Op: "stat", Path: path, Err: fs.ErrNotExist}
 	}
 	return Entry{Name: info.Name(), Mode: info.Mode(), Size: info.Size()}, nil
 }

@@ -436,7 +436,7 @@ func TestALocalSourceReadsItsCheckedOutSubmodules(t *testing.T) {
 
 // uploaded returns a work tree as `apply` sends it.
 func uploaded(t *testing.T, root string) *Tree {
-	archive, err := worktree.Pack(root, root, nil)
+	archive, err := worktree.Pack(root, root, worktree.LocalData, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -40,7 +40,7 @@ func applyCommand(a *cli.App) *cobra.Command {
 			if reason == "" {
 				return errors.New("apply: --reason TEXT is required, because the change is not recorded in git")
 			}
-			archive, relPath, err := packStacks(cmd.Context(), a, source, args[0])
+			archive, relPath, err := packStacks(cmd.Context(), a, source, args[0], worktree.LocalData)
 			if err != nil {
 				return err
 			}
@@ -53,7 +53,7 @@ func applyCommand(a *cli.App) *cobra.Command {
 			if fromDocker {
 				query.Set("from-docker", "true")
 			}
-			return apply(cmd.Context(), a, query, archive, wait)
+			return apply(cmd.Context(), a, query, &archive.Buffer, wait)
 		},
 	}
 	cmd.Flags().StringVar(&reason, "reason", "", "reason for the change, shown in status, history and events")
@@ -69,7 +69,7 @@ func applyCommand(a *cli.App) *cobra.Command {
 // packStacks archives the whole repository that contains the given path, because a stack can refer
 // to any file in it. If there is no repository, or it is too large, packStacks archives only the
 // path's directory. It also returns the path relative to the archive root.
-func packStacks(ctx context.Context, a *cli.App, source, name string) (archive *bytes.Buffer, relPath string, err error) {
+func packStacks(ctx context.Context, a *cli.App, source, name string, omit worktree.Filter) (archive *worktree.Archive, relPath string, err error) {
 	root, relPath, err := worktree.Find(name)
 	if err != nil {
 		return nil, "", err
@@ -79,11 +79,11 @@ func packStacks(ctx context.Context, a *cli.App, source, name string) (archive *
 		dir = filepath.Dir(dir)
 	}
 	if _, err := os.Stat(filepath.Join(root, ".git")); err == nil {
-		if archive, err = worktree.Pack(root, root, nil); !errors.Is(err, worktree.ErrTooLarge) {
+		if archive, err = worktree.Pack(root, root, omit, nil); !errors.Is(err, worktree.ErrTooLarge) {
 			return archive, relPath, err
 		}
 	}
-	archive, err = packUpload(ctx, a, source, dir, root)
+	archive, err = packUpload(ctx, a, source, dir, root, omit)
 	return archive, relPath, err
 }
 

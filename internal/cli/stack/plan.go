@@ -27,7 +27,8 @@ func planCommand(a *cli.App) *cobra.Command {
 		Use:   "plan [PATH|REF]",
 		Short: "Show what a commit or directory would change (dry run)",
 		Long: "Show what the latest commit, another commit or a local directory would change. This is a dry run: the\n" +
-			"cluster's scheduler computes the plan, but nothing is deployed. Without --env, it plans every environment.\n\n" +
+			"cluster's scheduler computes the plan, but nothing is deployed. Without --env, it plans every environment.\n" +
+			"Of a directory, it leaves out the files that git ignores, because a commit would not have them.\n\n" +
 			"Use -o markdown to format the plan as a pull request comment. With --against main, the plan shows the\n" +
 			"result of merging into main, even if main has newer commits than the branch.\n\n" +
 			"With --without, it shows what would happen if nodes failed now: which services stop or lose their quorum,\n" +
@@ -163,8 +164,8 @@ func fetchPlan(ctx context.Context, a *cli.App, what string, query url.Values) (
 		if err != nil {
 			return plan, err
 		}
-		if err = client.Call(ctx, http.MethodPost, "/v1/plan/tree", query, archive, "application/x-tar", &plan); err == nil {
-			warnOfEnvFiles(ctx, a, plan, omitted)
+		if err = client.Call(ctx, http.MethodPost, "/v1/plan/tree", query, &archive.Buffer, "application/x-tar", &plan); err == nil {
+			warnOfIgnoredFiles(ctx, a, plan, omitted)
 		}
 		return plan, err
 	case strings.HasPrefix(what, ".") || strings.HasPrefix(what, "/"):

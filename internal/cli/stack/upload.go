@@ -1,7 +1,6 @@
 package stack
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"maps"
@@ -15,8 +14,8 @@ import (
 
 // packUpload archives dir. If it is too large, as it is with a large mount, the archive only names the
 // directories that are the same in the source's latest commit.
-func packUpload(ctx context.Context, a *cli.App, source, dir, top string) (*bytes.Buffer, error) {
-	archive, err := worktree.Pack(dir, top, nil)
+func packUpload(ctx context.Context, a *cli.App, source, dir, top string, omit worktree.Filter) (*worktree.Archive, error) {
+	archive, err := worktree.Pack(dir, top, omit, nil)
 	if !errors.Is(err, worktree.ErrTooLarge) {
 		return archive, err
 	}
@@ -35,5 +34,5 @@ func packUpload(ctx context.Context, a *cli.App, source, dir, top string) (*byte
 			maps.Copy(known, dirs)
 		}
 	}
-	return worktree.Pack(dir, top, known)
+	return worktree.Pack(dir, top, omit, known)
 }

@@ -120,6 +120,9 @@ func TestValidateAgreesWithTheCluster(t *testing.T) {
 		"an ignored override is not merged": {
 			files: files{".git/HEAD": "", ".gitignore": "*.override.*\n", "shop/compose.yaml": web, "shop/compose.override.yaml": "services: {web: {typo: 1}}\n"},
 		},
+		"nor is an ignored gitswarm.yaml read": {
+			files: files{".git/HEAD": "", ".gitignore": "gitswarm.yaml\n", "shop/compose.yaml": web, "gitswarm.yaml": "typo: 1\n"},
+		},
 		"an ignored .env stands in for stored variables": {
 			files: files{".git/HEAD": "", ".gitignore": ".env\n", "shop/compose.yaml": "services: {web: {image: 'web:$TAG'}}\n", "shop/.env": "TAG=1\n"}, want: "var import",
 		},

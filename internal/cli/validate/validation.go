@@ -87,9 +87,7 @@ func (v *validation) validate(ctx context.Context, name, environment string) err
 	if err != nil {
 		return fmt.Errorf("validate %s: %w", name, err)
 	}
-	if ignored := gitsync.Ignored(root); !ignored(below, entry.IsDir()) { // otherwise nothing would be left to validate
-		folder.Omit = ignored
-	}
+	folder.Omit = worktree.Uncommitted(root, below)
 	tree := newWorkTree(root, folder.Omit)
 	search := gitsync.Search{Path: below, Environment: environment, Rule: swarm.DiscoverAll, Repository: strings.ToLower(filepath.Base(root))}
 	if below == "." || !entry.IsDir() && path.Dir(below) == "." {

@@ -1,7 +1,9 @@
 package worktree
 
 import (
+	"cmp"
 	"os"
+	"os/exec"
 	"path"
 	"path/filepath"
 	"strings"
@@ -18,11 +20,19 @@ const maxIgnoreFile = 1 << 20
 // that a .gitignore names, unless they were added all the same. Root is the
 // folder that has .git; without one nothing is left out.
 func Ignored(root string) func(name string, folder bool) bool {
-	if _, err := os.Stat(filepath.Join(root, ".git")); err != nil {
+	if !isRepository(root) {
 		return func(string, bool) bool { return false }
 	}
 	index := IndexEntries(root)
-	tracked := trackedPaths(index)
+	return ignoredExcept(root, index, trackedPaths(index))
+}
+
+func isRepository(root string) bool {
+	_, err := os.Stat(filepath.Join(root, ".git"))
+	return err == nil
+}
+
+func ignoredExcept(root string, index []*index.Entry, tracked map[string]bool) func(name string, folder bool) bool {
 	submodules := map[string]func() func(string, bool) bool{}
 	for _, name := range submodulePaths(index) {
 		submodules[name] = sync.OnceValue(func() func(string, bool) bool { return Ignored(filepath.Join(root, filepath.FromSlash(name))) })
@@ -37,7 +47,7 @@ func Ignored(root string) func(name string, folder bool) bool {
 		if dir != "." {
 			list = of(path.Dir(dir))
 		} else {
-			list = patternsIn(filepath.Join(root, ".git", "info", "exclude"), ".")
+			list = append(patternsIn(globalExcludes(root), "."), patternsIn(filepath.Join(commonDir(root), "info", "exclude"), ".")...)
 		}
 		own := patternsIn(filepath.Join(root, filepath.FromSlash(dir), ".gitignore"), dir)
 		patterns[dir] = append(list[:len(list):len(list)], own...)
@@ -62,6 +72,15 @@ func Ignored(root string) func(name string, folder bool) bool {
 		}
 		return gitignore.NewMatcher(of(path.Dir(name))).Match(parts, folder)
 	}
+}
+
+// globalExcludes returns the path of the user's own ignore file, which need not exist.
+func globalExcludes(root string) string {
+	if out, err := exec.Command("git", "-C", root, "config", "--path", "core.excludesFile").Output(); err == nil {
+		return absoluteIn(root, strings.TrimSpace(string(out)))
+	}
+	home, _ := os.UserHomeDir()
+	return filepath.Join(cmp.Or(os.Getenv("XDG_CONFIG_HOME"), filepath.Join(home, ".config")), "git", "ignore")
 }
 
 func patternsIn(file, dir string) []gitignore.Pattern {
@@ -97,7 +116,7 @@ func trackedPaths(entries []*index.Entry) map[string]bool {
 	return tracked
 }
 
-// IndexEntries reads the git index at root. It returns nil if the index is missing or unsupported.
+// IndexEntries reads the git index at root. It returns nil if the index is missing or of an unknown version.
 func IndexEntries(root string) []*index.Entry {
 	file, err := os.Open(filepath.Join(gitDir(root), "index"))
 	if err != nil {
@@ -105,8 +124,6 @@ func IndexEntries(root string) []*index.Entry {
 	}
 	defer file.Close()
 	var entries index.Index
-	if index.NewDecoder(file).Decode(&entries) != nil {
-		return nil
-	}
+	_ = index.NewDecoder(file).Decode(&entries) // an unknown extension or an omitted checksum comes after the entries
 	return entries.Entries
 }

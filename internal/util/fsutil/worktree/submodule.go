@@ -43,11 +43,22 @@ func gitDir(root string) string {
 	dotGit := filepath.Join(root, ".git")
 	text, _ := os.ReadFile(dotGit) // fails for a directory
 	dir, found := strings.CutPrefix(strings.TrimSpace(string(text)), "gitdir: ")
-	switch {
-	case !found:
+	if !found {
 		return dotGit
-	case filepath.IsAbs(dir):
-		return dir
 	}
-	return filepath.Join(root, dir)
+	return absoluteIn(root, dir)
+}
+
+// commonDir returns the git directory that a linked work tree shares with its repository, or else gitDir.
+func commonDir(root string) string {
+	dir := gitDir(root)
+	text, _ := os.ReadFile(filepath.Join(dir, "commondir")) // only a linked work tree has it
+	return absoluteIn(dir, strings.TrimSpace(string(text)))
+}
+
+func absoluteIn(dir, name string) string {
+	if filepath.IsAbs(name) {
+		return name
+	}
+	return filepath.Join(dir, name)
 }

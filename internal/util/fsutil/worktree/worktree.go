@@ -17,8 +17,6 @@ import (
 	"slices"
 
 	"github.com/go-git/go-git/v5/plumbing/filemode"
-
-	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // The largest directory that can be uploaded to a manager.
@@ -82,19 +80,24 @@ func indexExecutables(root string) map[string]bool {
 	return names
 }
 
-// Pack returns a tar archive of dir. It omits .git and ignored directories, since a commit would
-// not contain them. Entry names are relative to the top argument, which must be dir or one of its
-// ancestors. A submodule that is not checked out gets an empty directory .git, which tells it from
-// a directory for data.
+// An Archive is a directory in the tar format.
+type Archive struct {
+	bytes.Buffer
+	Omitted []string // the ignored files next to archived ones, named like entries
+}
+
+// Pack returns an archive of dir without .git and what the filter selects. Entry names are relative to the top argument,
+// which must be dir or one of its ancestors. A submodule that is not checked out gets an empty directory .git, which
+// tells it from a directory for data.
 //
 // known has the tree IDs of directories that the receiver has, by path in the repository. Such a
 // directory gets only a hard link from .git to the ID. Older managers refuse hard links, so they cannot
 // take the directory for an empty one.
-func Pack(dir, top string, known map[string]string) (*bytes.Buffer, error) {
-	return pack(dir, top, runtime.GOOS, known)
+func Pack(dir, top string, omit Filter, known map[string]string) (*Archive, error) {
+	return pack(dir, top, runtime.GOOS, omit, known)
 }
 
-func pack(dir, top, goos string, known map[string]string) (*bytes.Buffer, error) {
+func pack(dir, top, goos string, omit Filter, known map[string]string) (*Archive, error) {
 	root, rel, err := Find(dir)
 	if err != nil {
 		return nil, err
@@ -103,13 +106,8 @@ func pack(dir, top, goos string, known map[string]string) (*bytes.Buffer, error)
 	if goos == "windows" { // has no executable bit, so git keeps it only in the index
 		executables = indexExecutables(root)
 	}
-	ignored, missing := Ignored(root), MissingSubmodules(root)
-	isIgnored := func(name string) bool {
-		relative, err := filepath.Rel(dir, name)
-		info, statErr := os.Lstat(name)
-		return err == nil && statErr == nil && relative != "." && ignored(path.Join(rel, filepath.ToSlash(relative)), info.IsDir())
-	}
-	var archive bytes.Buffer
+	absent, missing := omit(root, rel), MissingSubmodules(root)
+	var archive Archive
 	writer := tar.NewWriter(&archive)
 	entries := 0
 	mark := func(name, id string) error {
@@ -123,10 +121,11 @@ func pack(dir, top, goos string, known map[string]string) (*bytes.Buffer, error)
 	}
 	err = filepath.WalkDir(dir, func(name string, entry fs.DirEntry, err error) error {
 		below, _ := filepath.Rel(dir, name)
-		switch id := known[path.Join(rel, filepath.ToSlash(below))]; {
+		inRepository := path.Join(rel, filepath.ToSlash(below))
+		switch id := known[inRepository]; {
 		case err != nil && entry == nil:
 			return err
-		case entry.IsDir() && (entry.Name() == ".git" || isIgnored(name)):
+		case entry.IsDir() && (entry.Name() == ".git" || below != "." && absent(inRepository, true)):
 			return filepath.SkipDir
 		case err != nil:
 			return err
@@ -134,13 +133,17 @@ func pack(dir, top, goos string, known map[string]string) (*bytes.Buffer, error)
 			return mark(name, "")
 		case entry.IsDir() && id != "" && below != ".":
 			return mark(name, id)
-		case entry.Name() == ".git", isIgnored(name) && isDataDir(filepath.Dir(name), isIgnored):
+		case entry.Name() == ".git":
 			return nil
+		case !entry.IsDir() && absent(inRepository, false):
+			relative, err := filepath.Rel(top, name)
+			archive.Omitted = append(archive.Omitted, filepath.ToSlash(relative))
+			return err
 		}
 		if entries++; entries > maxEntries {
 			return ErrTooLarge
 		}
-		return packEntry(writer, top, name, entry, executables[name], &archive)
+		return packEntry(writer, top, name, entry, executables[name], &archive.Buffer)
 	})
 	if err := errors.Join(err, writer.Close()); err != nil {
 		return nil, fmt.Errorf("archive directory %s: %w", dir, err)
@@ -152,16 +155,6 @@ func pack(dir, top, goos string, known map[string]string) (*bytes.Buffer, error)
 func sameDir(name, dir string) bool {
 	absolute, err := filepath.Abs(name)
 	return err == nil && absolute == dir
-}
-
-// isDataDir reports whether dir is a data directory: one in which every entry is either ignored by
-// git or a placeholder file. The ignored files are then data from running the stack locally.
-func isDataDir(dir string, ignored func(name string) bool) bool {
-	entries, err := os.ReadDir(dir)
-	return err == nil && !slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
-		placeholder, _ := swarm.Placeholder(e.Name())
-		return !ignored(filepath.Join(dir, e.Name())) && (e.IsDir() || !placeholder)
-	})
 }
 
 func packEntry(writer *tar.Writer, dir, name string, entry fs.DirEntry, executable bool, archive *bytes.Buffer) error {

@@ -35,7 +35,7 @@ func TestExecutableBitComesFromTheIndexOnWindows(t *testing.T) {
 		}
 	}
 	for goos, want := range map[string]bool{"linux": false, "windows": true} {
-		archive, err := pack(root, root, goos, nil)
+		archive, err := pack(root, root, goos, Uncommitted, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
