@@ -307,6 +307,18 @@ func (s *clusterState) currentServices(ctx context.Context, record swarm.StackRe
 	return stack.Services, err
 }
 
+// scheduledRevision returns the revision that cron jobs run. The stack is nil until the migrations of a first
+// deployment have succeeded.
+func (s *clusterState) scheduledRevision(ctx context.Context, record swarm.StackRecord) (swarm.Revision, *swarm.Stack, error) {
+	target := status.Target(record)
+	stack, errTarget := s.content(ctx, target.Content)
+	healthy, errHealthy := s.content(ctx, record.Healthy.Content)
+	if err := errors.Join(errTarget, errHealthy); err != nil || runs.Migrated(record, healthy, stack) {
+		return target.Revision, stack, err
+	}
+	return record.Healthy.Revision, healthy, nil
+}
+
 // startScheduled starts at most one of the due cron jobs: the first that can be placed on a node.
 // The other jobs wait until its task is committed, because they could otherwise be given the same
 // addresses.
@@ -315,15 +327,18 @@ func (s *clusterState) startScheduled(ctx context.Context, view *store.View, nam
 	if err != nil {
 		return err
 	}
-	target := status.Target(stackView.Record)
-	stack, err := s.content(ctx, target.Content)
+	revision, stack, err := s.scheduledRevision(ctx, stackView.Record)
 	if err != nil {
 		return err
 	}
 	for _, start := range starts {
 		service, _ := stack.Service(start.Service)
+		if service.Schedule.Line == "" {
+			start.Waits(&decide.Decision, "the stack's migration has not succeeded yet", now)
+			continue
+		}
 		run := swarm.Run{Of: service.Spec, Due: start.At}
-		_, err := s.createRun(ctx, view, stackView, service, target.Revision, runs.Spec(service, swarm.Once{}, "", ""), run, decide)
+		_, err := s.createRun(ctx, view, stackView, service, revision, runs.Spec(service, swarm.Once{}, "", ""), run, decide)
 		if err == nil {
 			start.Began(&decide.Decision)
 			return nil

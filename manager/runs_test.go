@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -109,4 +110,27 @@ func TestManualRunHonorsCronConcurrency(t *testing.T) {
 	if _, err := s.manager.StartRun(t.Context(), control.RunOrder{Service: "shop/tidy"}, "ben"); err == nil || !strings.Contains(err.Error(), string(id)) {
 		t.Errorf("second run: got %v, want a conflict with %s", err, id)
 	}
+}
+
+func TestCronJobRunsNoRevisionWhoseMigrationHasNotSucceeded(t *testing.T) {
+	keys := func(tag string) string {
+		return oneStep + "  tidy:\n    image: REGISTRY/web:" + tag + "\n    x-gitswarm: {schedule: \"0 4 1 1 *\", concurrency: allow}\n"
+	}
+	s := siteWithSteps(t, keys("1"), 0)
+	healthy := s.record("shop").Healthy.Revision
+	s.pushWeb("2", keys("2"))
+	s.runningStep(0)
+	s.stop()
+	record := s.record("shop")
+	due := swarm.Due{Schedule: swarm.Schedule{Line: "0 4 1 1 *"}, At: time.Now().Add(-10 * time.Minute).UTC()}
+	s.propose(store.Command{Decide: &store.Decide{Decision: swarm.Decision{Stack: "shop", Version: record.Version, Due: map[string]swarm.Due{"tidy": due}}}})
+	s.lead()
+	s.until("the job runs", func(v *store.View) bool {
+		return slices.ContainsFunc(runsOf(v), func(task swarm.Task) bool {
+			if task.Service == "shop/tidy" && task.Revision != healthy {
+				t.Fatalf("the job runs %s, want %s", task.Revision, healthy)
+			}
+			return task.Service == "shop/tidy"
+		})
+	})
 }

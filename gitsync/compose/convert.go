@@ -169,12 +169,8 @@ func (c *conversion) own(service *swarm.Service, from types.ServiceConfig) {
 		}
 		service.Deadline = deadline
 	}
-	replicasKey := "deploy.replicas"
-	if from.Scale != nil {
-		replicasKey = "scale"
-	}
 	schedules.Read(service, schedules.Written{
-		Own: own.text, Labels: from.Labels, Ports: len(from.Ports) > 0, ReplicasKey: replicasKey, Refuse: c.refuseKey, Warn: c.warnKey,
+		Own: own.text, Labels: from.Labels, Ports: len(from.Ports) > 0, Refuse: c.refuseKey, Warn: c.warnKey,
 		Shares: map[string]string{"network_mode": from.NetworkMode, "pid": from.Pid, "ipc": from.Ipc},
 		Scheduled: func(name string) bool {
 			return c.extension(name, c.model.Services[name].Extensions).text("schedule") != ""

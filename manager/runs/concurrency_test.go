@@ -39,6 +39,9 @@ func TestManualAndScheduledRunsRespectConcurrency(t *testing.T) {
 			t.Errorf("a run that %s blocks the next one", name)
 		}
 	}
+	if _, conflict := Conflict(View{Tasks: []swarm.Task{scheduled}, Down: map[swarm.NodeID]bool{"n1": true}}, forbid); !conflict {
+		t.Error("a run on an unreachable node does not block the next one")
+	}
 	if _, conflict := Conflict(View{Tasks: []swarm.Task{manual}}, swarm.Service{Name: "web"}); conflict {
 		t.Error("got a conflict for a service without a schedule")
 	}

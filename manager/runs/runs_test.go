@@ -153,7 +153,8 @@ func TestCronScheduling(t *testing.T) {
 		{"previous run active", at(13, 0), due(13), active, "", false, 0, 14, "shop/tidy did not start at 13:00 UTC: the previous run is still in progress"},
 		{"overlap allowed", at(13, 0), due(13), active, swarm.OverlapAllow, false, 1, 14, ""},
 		{"overlap replaces", at(13, 0), due(13), active, swarm.OverlapReplace, false, 0, 0, "stop a"},
-		{"previous run unreachable", at(13, 0), due(13), active, "", true, 1, 14, "stop a"},
+		{"previous run unreachable", at(13, 0), due(13), active, swarm.OverlapForbid, true, 0, 13, ""},
+		{"previous run unreachable and replaced", at(13, 0), due(13), active, swarm.OverlapReplace, true, 1, 14, "stop a"},
 		{"previous run unreachable and overlap allowed", at(13, 0), due(13), active, swarm.OverlapAllow, true, 1, 14, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

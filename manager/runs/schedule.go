@@ -87,9 +87,12 @@ func (s *step) schedule(service swarm.Service) {
 		s.skip(service.Name, due, next, cmp.Or(due.Why, "the cluster had no leader at that time"))
 	case s.awaitsRestore(service.Name):
 		Start{Service: service.Name, due: due}.Waits(&s.decision, "its data is being restored", s.now)
+	case len(active) == 0 && len(unreachable) > 0 && forbidsOverlap(service):
+		reason := "the previous run may still be in progress on an unreachable node; if that node is lost, remove it with `gitswarm node rm --force`"
+		Start{Service: service.Name, due: due}.Waits(&s.decision, reason, s.now)
 	case len(active) == 0 || overlap == swarm.OverlapAllow:
 		start := Start{Service: service.Name, At: due.At, due: due, next: next}
-		if overlap != swarm.OverlapAllow {
+		if overlap == swarm.OverlapReplace {
 			start.toStop = s.stopReplaced(unreachable)
 		}
 		s.starts = append(s.starts, start)
@@ -100,6 +103,10 @@ func (s *step) schedule(service swarm.Service) {
 	default:
 		s.skip(service.Name, due, next, "the previous run is still in progress")
 	}
+}
+
+func forbidsOverlap(service swarm.Service) bool {
+	return service.Schedule.Overlap != swarm.OverlapAllow && service.Schedule.Overlap != swarm.OverlapReplace
 }
 
 // awaitsRestore reports whether a cron job depends on data that is being replaced, or that has yet to be migrated.
@@ -136,8 +143,8 @@ func (s *step) next(schedule swarm.Schedule, after time.Time) swarm.Due {
 }
 
 // running returns the service's live runs, both scheduled and manual, split by whether their node
-// is reachable. A run on an unreachable node does not block a new run. If the new run replaces it,
-// it stops when its node returns.
+// is reachable. A run on an unreachable node blocks a new run only with `concurrency: forbid`. If the
+// new run replaces it, it stops when its node returns.
 func (s *step) running(service string) (reachable, unreachable []swarm.Task) {
 	for _, task := range s.Tasks {
 		switch {
@@ -186,7 +193,10 @@ func Conflict(view View, service swarm.Service) (swarm.Task, bool) {
 	if service.Schedule.Line == "" || service.Schedule.Overlap == swarm.OverlapAllow {
 		return swarm.Task{}, false
 	}
-	live, _ := (&step{View: view}).running(service.Name)
+	live, unreachable := (&step{View: view}).running(service.Name)
+	if len(unreachable) > 0 && forbidsOverlap(service) {
+		return unreachable[0], true
+	}
 	for _, task := range live {
 		if !task.Run.Attached || view.Attached[task.ID] {
 			return task, true

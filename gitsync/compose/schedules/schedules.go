@@ -22,11 +22,10 @@ type Written struct {
 	Scheduled func(service string) bool                      // reports whether another service has a schedule
 	Refuse    func(service, key, format string, args ...any) // reports an invalid key
 	Warn      func(service, key, format string, args ...any) // reports a key that has no effect
-
-	ReplicasKey string // the key that sets the replica count: deploy.replicas or scale
 }
 
-// Read sets the schedule of service. A scheduled service becomes a job with no replicas.
+// Read sets the schedule of service. A scheduled service becomes a job with no replicas. With replicas: 0, it
+// gets no schedule, and so runs only on request.
 func Read(service *swarm.Service, from Written) {
 	warnSchedulerLabels(service, from)
 	for _, on := range service.DependsOn {
@@ -60,11 +59,11 @@ func Read(service *swarm.Service, from Written) {
 		from.Refuse(service.Name, "deploy.replicas", "a service with x-gitswarm.schedule starts one task at a time; remove replicas")
 	case from.Ports:
 		from.Refuse(service.Name, "ports", "a service with x-gitswarm.schedule cannot publish ports")
-	case service.Replicas == 0 && from.ReplicasKey != "":
-		from.Warn(service.Name, from.ReplicasKey, "0 has no effect: a cron job still runs on its schedule; "+
-			"to pause it, give it an inactive profile such as profiles: [off], otherwise remove %s", from.ReplicasKey)
 	}
-	service.Schedule, service.Mode, service.Replicas = schedule, swarm.ReplicatedJob, 0
+	if service.Replicas > 0 {
+		service.Schedule = schedule
+	}
+	service.Mode, service.Replicas = swarm.ReplicatedJob, 0
 }
 
 // rejectSharedNamespaces rejects a network, PID or IPC namespace that is shared between two
