@@ -28,24 +28,18 @@ func (s *Syncer) InBranch(ctx context.Context, source swarm.Source, credential s
 	return found, nil
 }
 
-func (l *local) inBranch(_ context.Context, id plumbing.Hash) (found bool, err error) {
+func (l *local) inBranch(ctx context.Context, id plumbing.Hash) (found bool, err error) {
 	defer recovered(&err)
-	if err := l.open(); err != nil {
-		return false, err
-	}
-	refs, err := l.objects.git.IterReferences()
+	refs, err := l.refs(ctx)
 	if err != nil {
 		return false, err
 	}
 	var tips []merge.ID
-	err = refs.ForEach(func(ref *plumbing.Reference) error {
-		if ref.Name().IsBranch() && ref.Type() == plumbing.HashReference {
-			tips = append(tips, ref.Hash())
-		}
-		return nil
-	})
-	if err != nil || slices.Contains(tips, merge.ID(id)) {
-		return err == nil, err
+	for _, tip := range branchTips(refs) {
+		tips = append(tips, tip)
+	}
+	if slices.Contains(tips, merge.ID(id)) {
+		return true, nil
 	}
 	known, err := l.objects.history(maxHistory, tips...)
 	_, found = known[id]
@@ -56,17 +50,11 @@ func (r *remote) inBranch(ctx context.Context, id plumbing.Hash) (found bool, er
 	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
 	defer cancel()
 	defer recovered(&err)
-	conn, adv, err := r.connect(ctx)
+	refs, err := r.refs(ctx)
 	if err != nil {
-		return false, explain(err)
+		return false, err
 	}
-	conn.close()
-	var tips []plumbing.Hash
-	for _, name := range slices.Sorted(maps.Keys(adv.References)) {
-		if plumbing.ReferenceName(name).IsBranch() {
-			tips = append(tips, adv.References[name])
-		}
-	}
+	tips := branchTips(refs)
 	if len(tips) == 0 || slices.Contains(tips, id) {
 		return len(tips) > 0, nil
 	}
@@ -81,4 +69,14 @@ func (r *remote) inBranch(ctx context.Context, id plumbing.Hash) (found bool, er
 	}
 	_, found = known[id]
 	return found, nil
+}
+
+// branchTips returns the commits of the branches among refs, in the order of their names.
+func branchTips(refs map[string]plumbing.Hash) (tips []plumbing.Hash) {
+	for _, name := range slices.Sorted(maps.Keys(refs)) {
+		if plumbing.ReferenceName(name).IsBranch() {
+			tips = append(tips, refs[name])
+		}
+	}
+	return tips
 }

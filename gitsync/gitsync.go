@@ -234,6 +234,8 @@ type origin interface {
 	before(ctx context.Context, id plumbing.Hash, look func(history) bool) error
 	// inBranch reports whether a commit is among the recent ones of any branch.
 	inBranch(ctx context.Context, id plumbing.Hash) (bool, error)
+	// refs returns the object that each ref names, by the ref's full name.
+	refs(ctx context.Context) (map[string]plumbing.Hash, error)
 	close()
 }
 

@@ -133,6 +133,7 @@ func Manager(c Config) (_ *Parts, err error) {
 	c.Leader.Feedback = reporters{feedback.New(forges), p.News}
 	p.Previews = pullrequests.New(pullrequests.Config{Store: p.Store, Blobs: p.Blobs, Git: c.Leader.Syncer, Secrets: p.Secrets, Log: p.log, Requests: p.Dispatcher})
 	p.Previews.MergeBase, p.Previews.InBranch = c.Leader.Syncer.MergeBase, c.Leader.Syncer.InBranch
+	p.Previews.Supersedes = c.Leader.Syncer.Supersedes
 	p.Previews.FetchRevision, p.Previews.Command = c.Leader.Syncer.FetchRevision, p.Dispatcher.Command
 	reviewer := feedback.NewReviewer(forges, p.Previews)
 	reviewer.Links, p.reviewer = p.Previews, reviewer

@@ -162,6 +162,7 @@ const (
 	CodeNotApplied  = "refused"    // a stack cannot be deployed as written
 	CodeUnchanged   = "unchanged"  // there is no stack to deploy
 	CodeNotApproved = "approval"   // a destructive change requires approval
+	CodeSuperseded  = "superseded" // the preview has a later commit
 	CodeMissing     = "missing"    // the preview does not exist
 	CodeConcurrent  = "concurrent" // an apply conflicted with another change, and can be retried
 	CodeStaleCopy   = "stale-copy" // a move can be retried once the destination has deleted its old copy

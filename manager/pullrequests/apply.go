@@ -7,6 +7,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/gitswarm/gitswarm/gitsync"
@@ -62,6 +63,9 @@ func (a *applier) apply(ctx context.Context) (login control.PreviewLogin, err er
 	if a.commit, err = a.fetch(ctx); err != nil {
 		return login, err
 	}
+	if err := a.checkOrder(ctx); err != nil {
+		return login, err
+	}
 	if err := a.awaitPredecessor(ctx); err != nil {
 		return login, err
 	}
@@ -92,6 +96,25 @@ func (a *applier) apply(ctx context.Context) (login control.PreviewLogin, err er
 		login.User = user
 	}
 	return login, a.accept(ctx, stacks, &login)
+}
+
+// checkOrder refuses the request of a pipeline that a later commit's has overtaken. A ref's name always stands for its
+// current commit, and so does the head of a pull request that an automatic preview follows.
+func (a *applier) checkOrder(ctx context.Context) error {
+	current, requested := a.current.Request.Revision, a.commit.Revision
+	byCommitID := a.by != "" && strings.EqualFold(a.order.Ref, requested.Commit())
+	if !byCommitID || a.Supersedes == nil || current == "" || current.Commit() == requested.Commit() {
+		return nil
+	}
+	late, err := a.Supersedes(ctx, a.sourceAt(a.order.Ref), a.credential, current, requested)
+	if err != nil { // after a force-push, the server may no longer have the preview's commit
+		a.Log.Warn("cannot compare the commits of a preview", "preview", a.order.Name, "err", err)
+	}
+	if !late {
+		return ctx.Err()
+	}
+	text := fmt.Sprintf("%s was superseded by %s", requested.Short(), current.Short())
+	return withCode(failure.Conflict(text, "to go back, pass a branch or tag as --ref, or remove the preview first"), control.CodeSuperseded)
 }
 
 // removeUnchanged ends a preview whose commit needs none, and returns the error that reports that.

@@ -51,6 +51,9 @@ type Config struct {
 	// InBranch is optional; see gitsync.Syncer. Without it, only a trusted order gets another environment's data.
 	InBranch func(context.Context, swarm.Source, swarm.Credential, swarm.Revision) (bool, error)
 
+	// Supersedes is optional; see gitsync.Syncer. Without it, the last request for a preview wins.
+	Supersedes func(_ context.Context, _ swarm.Source, _ swarm.Credential, newer, older swarm.Revision) (bool, error)
+
 	// Rehearsals need these; see gitsync.Syncer and dispatcher.Dispatcher.
 	FetchRevision func(context.Context, swarm.Source, swarm.Credential, swarm.Revision) (*gitsync.Commit, error)
 	Command       func(context.Context, swarm.ExecRequest, io.Reader, io.Writer) error

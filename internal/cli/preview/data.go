@@ -57,7 +57,7 @@ func reset(ctx context.Context, a *cli.App, path string, query url.Values, timeo
 			return &cli.ExitError{Code: status.CodeFailed, Err: fmt.Errorf("preview %s: %s", p.Name, v.Problem)}
 		}
 	}
-	if err := w.awaitRollouts(ctx, p); err != nil {
+	if err := w.awaitRollouts(ctx, p, a.Stderr); err != nil {
 		return err
 	}
 	if p, err = w.reload(ctx, p); err != nil {

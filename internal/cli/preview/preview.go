@@ -54,7 +54,8 @@ func applyCommand(a *cli.App) *cobra.Command {
 			"If the preview starts with data, --wait also waits for the data and for the rehearsal of the migration.\n" +
 			"The exit code is 2 if either fails.\n\n" +
 			"If a stack is rejected, nothing is changed and the exit code is 4. If REF changes no stack, there is\n" +
-			"no preview afterwards and the exit code is 0.",
+			"no preview afterwards and the exit code is 0. If the preview already has a later commit than the hash in\n" +
+			"REF, it keeps that, and the exit code is 5.",
 		Example: "  gitswarm preview apply --name pr-42 --ref 3f2c91ab04d7c1d4be5c8f1e0b7a9d2f6e4c3b21 --ttl 3d --wait\n" +
 			"  gitswarm preview apply --name pr-42 --ref my/branch --stack shop --image web=ghcr.io/team/web:pr-42 --var COLOUR=blue",
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -106,6 +107,8 @@ func apply(ctx context.Context, a *cli.App, request control.PreviewRequest, wait
 		switch failed.Code {
 		case control.CodeNotApplied:
 			return &cli.ExitError{Code: status.CodeRefused, Err: err}
+		case control.CodeSuperseded:
+			return &cli.ExitError{Code: status.CodeSuperseded, Err: err}
 		case control.CodeUnchanged: // not an error, because CI runs this for every pull request
 			fmt.Fprintln(a.Stderr, "no preview is needed:", failed)
 			return nil

@@ -1,10 +1,12 @@
 package preview
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"time"
 
@@ -17,6 +19,8 @@ import (
 )
 
 const pollInterval = 500 * time.Millisecond
+
+var errSuperseded = errors.New("was superseded")
 
 // A waiter follows a preview until a deadline.
 type waiter struct {
@@ -36,16 +40,19 @@ func awaitCommit(ctx context.Context, a *cli.App, preview control.Preview, timeo
 	if err != nil {
 		return err
 	}
-	if err := w.awaitRollouts(ctx, preview); err != nil || preview.DataFrom == "" {
-		return err
+	var outcome bytes.Buffer // of the rollouts, which may turn out to be those of another commit
+	if err = w.awaitRollouts(ctx, preview, &outcome); err == nil && preview.DataFrom != "" {
+		preview, err = w.poll(ctx, preview, func(p control.Preview) string {
+			if p.Rehearsal != nil && p.Rehearsal.State == previewenv.Rehearsing {
+				return cmp.Or(loading(p), p.Rehearsal.Summary)
+			}
+			return loading(p)
+		})
 	}
-	preview, err = w.poll(ctx, preview, func(p control.Preview) string {
-		if p.Rehearsal != nil && p.Rehearsal.State == previewenv.Rehearsing {
-			return cmp.Or(loading(p), p.Rehearsal.Summary)
-		}
-		return loading(p)
-	})
-	if err != nil {
+	if !errors.Is(err, errSuperseded) {
+		fmt.Fprint(a.Stderr, &outcome) // stdout is reserved for the preview's URLs
+	}
+	if err != nil || preview.DataFrom == "" {
 		return err
 	}
 	printData(a.Stderr, preview)
@@ -57,18 +64,18 @@ func awaitCommit(ctx context.Context, a *cli.App, preview control.Preview, timeo
 }
 
 // awaitRollouts waits for the preview's stacks. They would wait forever for data that has failed, so that ends it too.
-func (w waiter) awaitRollouts(ctx context.Context, preview control.Preview) error {
+func (w waiter) awaitRollouts(ctx context.Context, preview control.Preview, outcome io.Writer) error {
 	goal := status.Goal{Accepted: true}
 	for _, stack := range preview.Stacks {
 		goal.Stacks = append(goal.Stacks, swarm.StackName(stack))
 	}
-	stderrApp := *w.app
-	stderrApp.Stdout = w.app.Stderr // stdout is reserved for the preview's URLs
+	app := *w.app
+	app.Stdout = outcome
 	waiting, cancel := context.WithCancel(ctx)
 	defer cancel()
 	result := make(chan error, 1)
 	go func() {
-		result <- cli.AwaitGoal(waiting, &stderrApp, goal, time.Until(w.deadline))
+		result <- cli.AwaitGoal(waiting, &app, goal, time.Until(w.deadline))
 		cancel()
 	}()
 	for preview.DataFrom != "" && sleep.For(waiting, pollInterval) == nil {
@@ -107,7 +114,7 @@ func (w waiter) reload(ctx context.Context, known control.Preview) (control.Prev
 	}
 	p := previews[at]
 	if own, current := swarm.Revision(known.Revision), swarm.Revision(p.Revision); current.Commit() != own.Commit() {
-		return p, &cli.ExitError{Code: status.CodeSuperseded, Err: fmt.Errorf("preview %s: %s was superseded by %s", p.Name, own.Short(), current.Short())}
+		return p, &cli.ExitError{Code: status.CodeSuperseded, Err: fmt.Errorf("preview %s: %s %w by %s", p.Name, own.Short(), errSuperseded, current.Short())}
 	}
 	if failed := volumesIn(p, previewenv.LoadFailed); len(failed) > 0 {
 		err := fmt.Errorf("preview %s is waiting for data: %s", p.Name, failed[0].Reason)
