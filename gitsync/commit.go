@@ -63,6 +63,9 @@ func parseCommit(data []byte) (*Commit, plumbing.Hash, error) {
 	return commit, root, nil
 }
 
+// maxSeconds is the end of the year 9999. A later time cannot be stored.
+const maxSeconds = 253_402_300_799
+
 // signedAt reads the time of "Ana <ana@example.org> 1700000000 +0100". What is
 // no time gives the zero Time: it is for people only.
 func signedAt(value string) time.Time {
@@ -71,7 +74,7 @@ func signedAt(value string) time.Time {
 		return time.Time{}
 	}
 	seconds, err := strconv.ParseInt(fields[0], 10, 64)
-	if err != nil || seconds <= 0 || seconds > 1<<40 {
+	if err != nil || seconds <= 0 || seconds > maxSeconds {
 		return time.Time{}
 	}
 	return time.Unix(seconds, 0).UTC()

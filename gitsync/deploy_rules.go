@@ -36,51 +36,53 @@ func (r *listingParser) after(node *yaml.Node) (list []dependency) {
 	})
 	if len(list) > maxAfter {
 		r.reject(node.Line, "after", "after lists more than %d stacks: list only direct dependencies", maxAfter)
+		return nil
 	}
 	return list
 }
 
-// stackOrder holds the dependencies of every stack of an environment.
-type stackOrder map[swarm.StackName][]dependency
+// stackOrder holds every stack of an environment.
+type stackOrder map[swarm.StackName]*Found
 
 // deployRules validates the order and combines it with the environment's windows. It returns nil if
 // nothing restricts deployments.
-func (o stackOrder) deployRules(file string, windows []swarm.Window) (*swarm.DeployRules, error) {
+func (o stackOrder) deployRules(file string, windows []swarm.Window) *swarm.DeployRules {
 	after, checked := map[swarm.StackName][]swarm.StackName{}, map[swarm.StackName]bool{}
-	for _, name := range slices.Sorted(maps.Keys(o)) {
-		if err := o.check(file, []string{string(name)}, checked); err != nil {
-			return nil, err
-		}
-		for _, d := range o[name] {
+	names := slices.Sorted(maps.Keys(o))
+	for _, name := range names {
+		o.check(file, names, []string{string(name)}, checked)
+		for _, d := range o[name].after {
 			after[name] = append(after[name], d.stack)
 		}
 	}
 	if len(after) == 0 && len(windows) == 0 {
-		return nil, nil
-	}
-	return &swarm.DeployRules{Windows: windows, After: after}, nil
-}
-
-// check searches for unknown names and cycles, depth first, from the last stack of path.
-func (o stackOrder) check(file string, path []string, checked map[swarm.StackName]bool) error {
-	name := swarm.StackName(path[len(path)-1])
-	if checked[name] {
 		return nil
 	}
-	for _, d := range o[name] {
-		if _, known := o[d.stack]; !known {
-			names := plain(fmt.Sprint(slices.Sorted(maps.Keys(o))), 300)
-			return refusal(file, d.line, fmt.Sprintf("after: this environment has no stack named %q: use one of %s", plain(string(d.stack), 80), names))
-		}
+	return &swarm.DeployRules{Windows: windows, After: after}
+}
+
+// check searches for unknown names and cycles, depth first, from the last stack of path. It refuses a stack that has
+// such a dependency, and drops the dependency.
+func (o stackOrder) check(file string, names []swarm.StackName, path []string, checked map[swarm.StackName]bool) {
+	name := swarm.StackName(path[len(path)-1])
+	if checked[name] {
+		return
+	}
+	stack := o[name]
+	var valid []dependency
+	for _, d := range stack.after {
 		next := append(path, string(d.stack))
-		if start := slices.Index(path, string(d.stack)); start >= 0 {
+		switch start := slices.Index(path, string(d.stack)); {
+		case o[d.stack] == nil:
+			some := plain(fmt.Sprint(names[:min(len(names), maxAfter)]), 300)
+			stack.refuse(file, d.line, ListingFile, fmt.Sprintf("after: this environment has no stack named %q: use one of %s", plain(string(d.stack), 80), some))
+		case start >= 0:
 			cycle := plain(strings.Join(next[start:], " after "), 300)
-			return refusal(file, d.line, "after: the stacks form a cycle ("+cycle+"): remove one of these entries")
-		}
-		if err := o.check(file, next, checked); err != nil {
-			return err
+			stack.refuse(file, d.line, ListingFile, "after: the stacks form a cycle ("+cycle+"): remove one of these entries")
+		default:
+			o.check(file, names, next, checked)
+			valid = append(valid, d)
 		}
 	}
-	checked[name] = true
-	return nil
+	stack.after, checked[name] = valid, true
 }

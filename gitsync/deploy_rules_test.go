@@ -39,6 +39,11 @@ func TestDeployRulesAreParsedOrRefusedWithTheirLine(t *testing.T) {
 		}
 		found, err := Discover(commit.Tree, Search{Rule: swarm.DiscoverAll})
 		got := fmt.Sprint(found.Deploy)
+		for _, stack := range found.Stacks {
+			if len(stack.Findings) > 0 {
+				err = &ListingError{Findings: stack.Findings}
+			}
+		}
 		if err != nil {
 			got = err.Error()
 		}

@@ -93,10 +93,10 @@ func discover(tree Files, s Search) (Discovered, error) {
 	default:
 		d.Stacks, err = all.stacks(tree)
 	}
-	if err != nil {
-		return Discovered{}, err
+	if err == nil && !d.Listed {
+		err = finish(d.Stacks, s)
 	}
-	if d.Stacks, _, err = finish(d.Stacks); err != nil {
+	if err != nil {
 		return Discovered{}, err
 	}
 	d.PassedOver = append(unreadListings(tree, at, s.Rule), all.passedOver(d, s.Rule)...)
@@ -165,6 +165,10 @@ func (all *surroundings) look(tree Files, folder composeFile) (fertile bool, err
 	}
 	for _, entry := range entries {
 		here := path.Join(folder.dir, entry.Name)
+		if len(here) > maxPath {
+			all.truncated, fertile = cmp.Or(all.truncated, folder.dir), true
+			continue
+		}
 		link := entry.Mode.Type() == fs.ModeSymlink
 		if entry.IsSubmodule() {
 			module := folder.below(here, entry.Name)
@@ -189,7 +193,7 @@ func (all *surroundings) look(tree Files, folder composeFile) (fertile bool, err
 			fertile = fertile || found
 			continue
 		}
-		if !isYAML(entry.Name) || entry.Name == ListingFile || entry.Name == shortListingFile {
+		if !isYAML(entry.Name) || isListing(entry.Name) {
 			continue
 		}
 		file := folder
@@ -257,7 +261,7 @@ func (all *surroundings) stacks(tree Files) ([]Found, error) {
 		if err != nil {
 			return nil, err
 		}
-		if dir, known := all.Known[stack.Name]; known && dir == stack.Dir || all.unlikely(file) == "" {
+		if all.knows(stack.Name, stack.Dir) || all.unlikely(file) == "" {
 			found = append(found, stack)
 		}
 	}
@@ -336,8 +340,7 @@ func listedFolder(tree Files, dir string, rule swarm.Discovery) (Found, bool, er
 func (all *surroundings) distinct(found []Found) []Found {
 	accepted := map[swarm.StackName]bool{}
 	for _, stack := range found {
-		dir, known := all.Known[stack.Name]
-		accepted[stack.Name] = accepted[stack.Name] || known && dir == stack.Dir
+		accepted[stack.Name] = accepted[stack.Name] || all.knows(stack.Name, stack.Dir)
 	}
 	return slices.DeleteFunc(found, func(stack Found) bool { return accepted[stack.Name] && all.Known[stack.Name] != stack.Dir })
 }

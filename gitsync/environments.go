@@ -40,8 +40,8 @@ func (l *listing) infer(tree Files, file string, s Search) (string, error) {
 	}
 	matches := slices.DeleteFunc(names, func(name string) bool {
 		missing := maps.Clone(s.Known)
-		for _, stack := range l.environments[name].stacks {
-			delete(missing, stack.find(tree, parent(file), file, s.Rule).Name)
+		for _, stack := range l.environments[name].find(tree, file, s) {
+			delete(missing, stack.Name)
 		}
 		return len(missing) > 0
 	})

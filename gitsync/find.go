@@ -7,6 +7,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -14,7 +15,7 @@ import (
 
 // Found is a stack that a tree has.
 type Found struct {
-	Name      swarm.StackName   // a guess where it was refused, or even empty
+	Name      swarm.StackName   // valid and unique; a guess or a placeholder where it was refused
 	Dir       string            // its folder, from the tree's root; "" is the root
 	Files     []string          // compose files in the order they are merged, from the tree's root; never empty unless refused
 	EnvFiles  []string          // further files of variables, from the tree's root
@@ -29,6 +30,9 @@ type Found struct {
 	called string // its name unless its file or folder gives one
 	file   string // that names it
 	line   int
+
+	guessed bool         // it is refused, and does not say which name it has
+	after   []dependency // from gitswarm.yaml
 }
 
 // ListingError is why a tree does not say which stacks it has. None of them is
@@ -88,12 +92,18 @@ func FindStacks(tree *Tree, at, environment string) ([]Found, []swarm.Finding, e
 		if environment != "" {
 			return nil, nil, noEnvironments(tree, environment)
 		}
-		found, err = findFolders(tree, at)
+		if found, err = findFolders(tree, at); err == nil {
+			err = finish(found, Search{})
+		}
 	}
 	if err != nil {
 		return nil, nil, err
 	}
-	return finish(found)
+	var findings []swarm.Finding
+	for _, stack := range found {
+		findings = append(findings, stack.Findings...)
+	}
+	return found, findings, nil
 }
 
 func noEnvironments(tree Files, environment string) error {
@@ -119,27 +129,19 @@ func sourcePath(tree Files, at string) (string, error) {
 	return at, nil
 }
 
-// finish refuses what cannot be told apart, and sorts.
-func finish(found []Found) ([]Found, []swarm.Finding, error) {
+// finish refuses what cannot be stored or told apart, and sorts.
+func finish(found []Found, s Search) error {
 	if len(found) > maxStacks {
-		return nil, nil, refusal("", 0, fmt.Sprintf("too many stacks (%d, the limit is %d): split them into several sources by path", len(found), maxStacks))
+		return refusal("", 0, fmt.Sprintf("too many stacks (%d, the limit is %d): split them into several sources by path", len(found), maxStacks))
 	}
-	slices.SortStableFunc(found, func(a, b Found) int {
-		return strings.Compare(string(a.Name)+"\x00"+a.Dir, string(b.Name)+"\x00"+b.Dir)
-	})
-
-	var findings []swarm.Finding
 	for i := range found {
 		stack := &found[i]
-		for _, j := range []int{i - 1, i + 1} {
-			if j >= 0 && j < len(found) && found[j].Name == stack.Name && stack.Name != "" {
-				stack.refuse(stack.file, stack.line, "name", fmt.Sprintf("stack name %q is also used by %s: give one of them a different `name:`", stack.Name, shown(found[j].Dir)))
-				break
-			}
+		if j := slices.IndexFunc(stack.Files, func(file string) bool { return !utf8.ValidString(file) }); j >= 0 {
+			stack.refuse(stack.Files[j], 1, "path", fmt.Sprintf("file name %q is not valid UTF-8: rename it", stack.Files[j]))
 		}
-		findings = append(findings, stack.Findings...)
 	}
-	return found, findings, nil
+	assignUniqueNames(found, s)
+	return nil
 }
 
 // findFolders looks for compose files in a folder and directly below it.
@@ -230,7 +232,9 @@ func isOverride(file string) bool { return slices.Contains(overrideFiles, path.B
 // named gives the stack its name: the last file's `name:`, its own, or the
 // folder's.
 func (f *Found) named(tree Files) {
-	f.file, f.line = f.Files[0], 1
+	f.Name, f.file, f.line = "", f.Files[0], 1
+	before := len(f.Findings)
+	defer func() { f.guessed = len(f.Findings) > before }()
 	f.addFurther(tree)
 	for _, file := range f.Files {
 		name, err := tree.stackName(file)
@@ -294,7 +298,7 @@ func shown(dir string) string {
 	if dir == "" {
 		return "the repository root"
 	}
-	return dir
+	return plain(dir, 300)
 }
 
 // treePath cleans a path from the outside.

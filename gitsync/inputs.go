@@ -8,6 +8,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/gitswarm/gitswarm/policy/rulefile"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -20,7 +21,11 @@ const maxInputs = 100
 // InputsOf returns the repository paths that a stack is rendered from, along with a digest. The
 // digest covers the content of those paths and the stack's settings.
 func InputsOf(tree *Tree, f Found, reads []string) (swarm.Inputs, error) {
-	paths := Fewer(append(slices.Clone(reads), f.Files...), maxInputs)
+	paths := slices.Concat(reads, f.Files)
+	for i, name := range paths {
+		paths[i] = storablePath(name)
+	}
+	paths = Fewer(paths, maxInputs)
 	content, err := tree.Digest(paths)
 	if err != nil {
 		return swarm.Inputs{}, err
@@ -33,11 +38,26 @@ func InputsOf(tree *Tree, f Found, reads []string) (swarm.Inputs, error) {
 	if len(f.Profiles) > 0 {
 		fmt.Fprintf(sum, " %q", f.Profiles)
 	}
+	if len(f.Findings) > 0 { // their cause may be in gitswarm.yaml or in another stack
+		fmt.Fprintf(sum, " refused %q", f.Findings[0].Text)
+	}
 	return swarm.Inputs{Paths: paths, Digest: swarm.Digest("sha256:" + hex.EncodeToString(sum.Sum(nil)))}, nil
 }
 
-// Same reports whether a and b have the same name, directory, files, profiles and variables.
+// storablePath returns name, or else the nearest directory above it whose path is valid UTF-8 and not too long.
+func storablePath(name string) string {
+	for len(name) > maxPath || !utf8.ValidString(name) {
+		dir, _, _ := cutLast(strings.TrimSuffix(name[:min(len(name), maxPath)], "/"))
+		name = dir + "/"
+	}
+	return name
+}
+
+// Same reports whether a and b have the same name, directory, files, profiles, variables and refusals.
 func Same(a, b Found) bool {
+	if !slices.EqualFunc(a.Findings, b.Findings, func(x, y swarm.Finding) bool { return x.Text == y.Text }) {
+		return false
+	}
 	return a.Name == b.Name && a.Dir == b.Dir && slices.Equal(a.Files, b.Files) && slices.Equal(a.EnvFiles, b.EnvFiles) &&
 		slices.Equal(a.Profiles, b.Profiles) && fmt.Sprint(a.Variables) == fmt.Sprint(b.Variables)
 }

@@ -1,6 +1,7 @@
 package gitsync
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -49,6 +50,8 @@ type listed struct {
 	profiles  []string
 	after     []dependency
 	line      int
+
+	mistakes []swarm.Finding // in this entry; they refuse only its stack
 }
 
 // findListed reads the stacks that the nearest gitswarm.yaml lists.
@@ -69,16 +72,22 @@ func findListed(tree Files, at string, s Search) (d Discovered, err error) {
 	}
 
 	base, order := parent(file), stackOrder{}
-	for _, stack := range chosen.stacks {
-		f := stack.find(tree, base, file, s.Rule)
-		order[f.Name] = stack.after
+	for _, f := range chosen.find(tree, file, s) {
 		if at == base || f.Dir == at || strings.HasPrefix(f.Dir, at+"/") {
 			d.Stacks = append(d.Stacks, f)
+		} else if f.Name != "" {
+			order[f.Name] = &f // another source may deploy it
 		}
 	}
-	d.Refresh = chosen.refresh
-	d.Deploy, err = order.deployRules(file, chosen.windows)
-	return d, err
+	s.Environment = d.Environment
+	if err := finish(d.Stacks, s); err != nil {
+		return d, err
+	}
+	for i, f := range d.Stacks {
+		order[f.Name] = &d.Stacks[i]
+	}
+	d.Refresh, d.Deploy = chosen.refresh, order.deployRules(file, chosen.windows)
+	return d, nil
 }
 
 // listingFiles are the files of a folder, or else of the tree's root, that may
@@ -188,20 +197,68 @@ func choose(all map[string]listedEnvironment, file, environment string) (listedE
 	}
 }
 
-// find checks a listed stack against the tree.
-func (l listed) find(tree Files, base, file string, rule swarm.Discovery) (f Found) {
-	f = Found{Name: swarm.StackName(l.name), Variables: l.variables, Profiles: l.profiles, file: file, line: l.line}
-	dir, ok := inside(base, l.path)
+// find checks the environment's stacks against the tree. File is the gitswarm.yaml.
+func (e listedEnvironment) find(tree Files, file string, s Search) (found []Found) {
+	unnamed := map[string]int{} // entries by directory
+	for _, l := range e.stacks {
+		if l.name == "" {
+			unnamed[path.Clean(l.path)]++
+		}
+	}
+	for _, l := range e.stacks {
+		f := l.find(tree, file, s.Rule)
+		if l.name == "" && len(f.Files) > 0 {
+			f.called = f.listedDefault(s, unnamed[path.Clean(l.path)] > 1)
+			f.named(tree)
+		}
+		f.Findings = slices.Concat(l.mistakes, f.Findings)
+		if l.name == "" && len(f.Findings) > 0 { // the file or the key with its name may be what is wrong
+			f.Name, f.guessed = cmp.Or(f.Name, f.directoryName(s)), true
+		}
+		found = append(found, f)
+	}
+	return found
+}
+
+// listedDefault returns the name of a listed stack whose files have no `name:`. That is normally its directory's.
+// Unless it is listed, a stack like blog.yml is named after its file. It keeps that name if it runs already, or if
+// the directory is the root or has several stacks.
+func (f *Found) listedDefault(s Search, sharesDirectory bool) string {
+	ofDirectory := f.directoryName(s)
+	if slices.ContainsFunc(f.Files, isOfFolder) {
+		return string(ofDirectory)
+	}
+	ofFile := ""
+	for _, file := range f.Files {
+		name := readFileName(path.Base(file)).stack
+		if s.knows(swarm.StackName(name), f.Dir) {
+			return name
+		}
+		ofFile = cmp.Or(ofFile, name)
+	}
+	if isShared := sharesDirectory || f.Dir == ""; isShared && !s.knows(ofDirectory, f.Dir) {
+		return cmp.Or(ofFile, string(ofDirectory))
+	}
+	return string(ofDirectory)
+}
+
+// directoryName is the name that a stack gets from its directory, which for the root is the repository's.
+func (f *Found) directoryName(s Search) swarm.StackName {
+	if f.Dir == "" {
+		return folderName(s.Repository)
+	}
+	return folderName(path.Base(f.Dir))
+}
+
+// find checks a listed stack against the tree. It has a name only if its entry does.
+func (l listed) find(tree Files, file string, rule swarm.Discovery) Found {
+	f := Found{Name: swarm.StackName(l.name), Variables: l.variables, Profiles: l.profiles, after: l.after, file: file, line: l.line}
+	dir, ok := inside(parent(file), l.path)
 	if !ok {
 		f.refuse(file, l.line, "path", fmt.Sprintf("path %q %v", l.path, ErrEscapes))
 		return f
 	}
 	f.Dir = dir
-	defer func() {
-		if f.Name == "" { // refused: the likeliest name, so that what runs is found
-			f.Name = folderName(path.Base(dir))
-		}
-	}()
 
 	switch entry, err := tree.statOwn(dir); {
 	case errors.Is(err, fs.ErrNotExist):
@@ -218,8 +275,6 @@ func (l listed) find(tree Files, base, file string, rule swarm.Discovery) (f Fou
 	f.EnvFiles = f.existing(tree, file, l, "env_files", l.envFiles)
 	if len(l.files) == 0 {
 		l.discover(tree, file, &f, rule)
-	} else if f.Name == "" && len(f.Findings) == 0 {
-		f.named(tree)
 	}
 	return f
 }
@@ -234,13 +289,8 @@ func (l listed) discover(tree Files, file string, f *Found, rule swarm.Discovery
 		f.refuse(file, l.line, "path", fmt.Sprintf("directory %s has no compose file: add compose.yaml, or list other files in `files:`", shown(f.Dir)))
 	default:
 		f.Files, f.Override = stack.Files, stack.Override
-		if l.name != "" { // what is wrong with the file's own name does not matter
-			stack.Findings = slices.DeleteFunc(stack.Findings, func(x swarm.Finding) bool { return x.Rule == "name" })
-		} else {
-			stack.resolveName(tree, f)
-			f.Name, f.file, f.line = stack.Name, stack.file, stack.line
-		}
-		f.Findings = append(f.Findings, stack.Findings...)
+		aboutName := func(x swarm.Finding) bool { return x.Rule == "name" } // the entry may give it another
+		f.Findings = append(f.Findings, slices.DeleteFunc(stack.Findings, aboutName)...)
 	}
 }
 

@@ -18,13 +18,17 @@ import (
 // maxFindings is the maximum number of errors reported for one file.
 const maxFindings = 20
 
+// maxValues is the maximum number of values in one file.
+const maxValues = 100_000
+
 var variableName = lazyregexp.New(`^[A-Za-z_][A-Za-z0-9_]*$`)
 
 // listingParser holds the state of parsing one gitswarm.yaml.
 type listingParser struct {
 	file     string
-	findings []swarm.Finding
-	values   int // number of values visited, including repeats through aliases
+	findings []swarm.Finding // they refuse the whole file
+	mistakes []swarm.Finding // each refuses one stack
+	values   int             // number of values visited, including repeats through aliases
 
 	dataSources []dataSource
 }
@@ -64,7 +68,9 @@ func parseListing(file string, data []byte, rule swarm.Discovery) (*listing, []s
 		r.reject(1, "environments", "no environments are defined: add `environments: {production: {stacks: [{path: DIR}]}}`")
 	}
 	if len(r.findings) > 0 {
-		return nil, r.findings
+		findings := slices.Concat(r.mistakes[:min(len(r.mistakes), maxFindings)], r.findings)
+		slices.SortStableFunc(findings, func(a, b swarm.Finding) int { return a.Line - b.Line })
+		return nil, findings
 	}
 	return all, nil
 }
@@ -114,6 +120,7 @@ func (r *listingParser) stack(node *yaml.Node) listed {
 		"name": func(node *yaml.Node) {
 			if l.name = r.scalar(node, "name"); !validName.MatchString(l.name) {
 				r.reject(node.Line, "name", "%s", badName(l.name))
+				l.name = ""
 			}
 		},
 		"variables": func(node *yaml.Node) {
@@ -128,6 +135,10 @@ func (r *listingParser) stack(node *yaml.Node) listed {
 	})
 	if l.path == "" && len(r.findings) == before {
 		r.reject(node.Line, "path", "the stack has no path: add `path: DIR`")
+	}
+	if l.path != "" && r.values < maxValues { // otherwise nothing says which stack it is, or the rest was not parsed
+		l.mistakes, r.findings = slices.Clone(r.findings[before:]), r.findings[:before]
+		r.mistakes = append(r.mistakes, l.mistakes...)
 	}
 	return l
 }
@@ -213,10 +224,10 @@ func (r *listingParser) scalars(node *yaml.Node, field string) (scalars []string
 // number of values guards against exponential alias expansion. Recursive aliases are harmless
 // because the schema has a fixed depth.
 func (r *listingParser) withinLimits(node *yaml.Node) bool {
-	if r.values++; r.values == 100_000 {
+	if r.values++; r.values == maxValues {
 		r.reject(node.Line, "gitswarm.yaml", "the file has too many values")
 	}
-	return r.values < 100_000 && len(r.findings) < maxFindings
+	return r.values < maxValues && len(r.findings) < maxFindings
 }
 
 func (r *listingParser) reject(line int, rule, format string, args ...any) {

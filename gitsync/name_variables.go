@@ -6,7 +6,6 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/util/interpolate"
 	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
-	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // nameValue matches a KEY=VALUE line of an env file if the value can be used in a stack name.
@@ -36,15 +35,4 @@ func (f *Found) expandName(tree Files, name string) string {
 		return name
 	}
 	return expanded
-}
-
-// resolveName recomputes the stack's name if its gitswarm.yaml entry sets variables or env files,
-// since the name may refer to them.
-func (f *Found) resolveName(tree Files, listed *Found) {
-	if len(listed.Variables)+len(listed.EnvFiles) == 0 {
-		return
-	}
-	f.Name, f.Variables, f.EnvFiles = "", listed.Variables, listed.EnvFiles
-	f.Findings = slices.DeleteFunc(f.Findings, func(x swarm.Finding) bool { return x.Rule == "name" })
-	f.named(tree)
 }

@@ -168,7 +168,7 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 			return nil, err
 		}
 	}
-	c.passedOver = fewFindings(discovered.Unused(func(f gitsync.Found) []string { return c.cache.reads[f.Name] }))
+	c.passedOver = storableFindings(fewFindings(discovered.Unused(func(f gitsync.Found) []string { return c.cache.reads[f.Name] })))
 	c.noteNewcomers(discovered.Listed)
 	if err := c.noteDepartures(c.cache); err != nil {
 		return nil, err
@@ -214,7 +214,7 @@ func (a *accepter) find(source swarm.Source, from *gitsync.Commit) (gitsync.Disc
 	}
 	if err != nil {
 		err = fmt.Errorf("find stacks in %s: %w", from.Revision.Short(), err)
-		a.unreadable[source.ID] = err.Error()
+		a.unreadable[source.ID] = storableText(err.Error())
 	}
 	return found, err
 }
@@ -320,8 +320,12 @@ func (c *commit) acceptance(source swarm.Source, seen, now time.Time) (*store.Ac
 
 func (c *candidate) acceptance(now time.Time) (store.AcceptStack, bool) {
 	c.redact()
-	accept := store.AcceptStack{Name: c.found.Name, Path: c.found.Dir, Head: c.head, Problem: c.problem, Warnings: c.loaded.Findings, Version: c.record.Version, Inputs: c.inputs}
+	accept := store.AcceptStack{
+		Name: c.found.Name, Path: storableText(c.found.Dir), Head: c.head, Problem: c.problem, Warnings: storableFindings(c.loaded.Findings),
+		Version: c.record.Version, Inputs: c.inputs,
+	}
 	if c.problem != nil {
+		c.problem.Text, c.problem.Refuse = storableText(c.problem.Text), storableFindings(c.problem.Refuse)
 		c.problem.Since = now
 		if old := c.record.Problem; old != nil && old.Kind == c.problem.Kind {
 			c.problem.Since = old.Since

@@ -97,7 +97,7 @@ func recent(removals []swarm.Removal, now time.Time) []swarm.Removal {
 }
 
 func (a *accepter) recordProblem(ctx context.Context, source swarm.Source, problem string) error {
-	status := source.Status
+	status, problem := source.Status, storableText(problem)
 	if status.Problem == problem {
 		return nil
 	}
@@ -114,7 +114,7 @@ const refusalLevel = 15
 
 // recordRefusal records that an entire commit is rejected because its stacks cannot be listed.
 func (a *accepter) recordRefusal(ctx context.Context, source swarm.Source, commit *gitsync.Commit, reason string) error {
-	status, revision := source.Status, commit.Revision
+	status, revision, reason := source.Status, commit.Revision, storableText(reason)
 	if status.Problem == reason && (status.RefusedReason == reason || !a.store.Speaks(refusalLevel)) {
 		return nil
 	}

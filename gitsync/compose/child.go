@@ -87,8 +87,17 @@ func readFrame(from io.Reader) (frame, error) {
 	if _, err := io.ReadFull(from, data); err != nil {
 		return frame{}, err
 	}
-	var message frame
-	return message, codec.Decode(data, &message)
+	return decodeFrame(data)
+}
+
+// errNotText is the only way in which a message that this build has encoded can fail to decode.
+var errNotText = errors.New("has a value or a path that is not valid UTF-8, as !!binary can give; write it as text")
+
+func decodeFrame(data []byte) (message frame, err error) {
+	if err := codec.Decode(data, &message); err != nil {
+		return frame{}, fmt.Errorf("%w (%w)", errNotText, err)
+	}
+	return message, nil
 }
 
 // ServeChild loads projects for the parent process until stdin ends. The

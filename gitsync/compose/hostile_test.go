@@ -69,6 +69,7 @@ func hostile() map[string]struct{ files, want string } {
 		"not a mapping":            {"- a\n", "compose.yaml:1: a compose file must be a mapping"},
 		"empty":                    {"", "compose.yaml:1: the file is empty"},
 		"binary":                   {"\x7fELF\x01\x02\x03", "compose.yaml:1: is not valid YAML"},
+		"value that is no text":    {"services: {web: {image: web, environment: {A: !!binary /w==}}}", "not valid UTF-8"},
 		"name with a slash":        {"name: ../x\n" + web, `compose.yaml:1: name: invalid stack name "../x"`},
 		"key that is no text":      {"? [a]\n: b\n" + web, "compose.yaml:1: keys must be strings"},
 		"services as a list":       {"services: [a]\n", "compose.yaml:1: services"},

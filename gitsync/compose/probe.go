@@ -2,6 +2,7 @@ package compose
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync/compose/files"
 	"github.com/gitswarm/gitswarm/gitsync/compose/keys"
+	"github.com/gitswarm/gitswarm/internal/util/codec"
 )
 
 // Probe loads projects one after another, without the contents of the files that they mount. It is
@@ -75,7 +77,18 @@ func renderInProcess(ctx context.Context, folder string, from *files.Confined, p
 	}
 	defer os.RemoveAll(scratch)
 	project.Files = slices.Clone(project.Files)
-	return render(ctx, knownKeys(), from, project, scratch)
+	result, err := render(ctx, knownKeys(), from, project, scratch)
+	if err != nil {
+		return result, err
+	}
+	data, err := codec.Encode(frame{Done: &result})
+	if err != nil {
+		return result, err
+	}
+	if _, err := decodeFrame(data); errors.Is(err, errNotText) { // as it would from a child
+		return refusedWhole(project, errNotText.Error()), nil
+	}
+	return result, nil
 }
 
 // Close ends the child process, if there is one.

@@ -154,12 +154,19 @@ func died(project Project, limits Limits, late bool, c *child, cause error) (ren
 		text = fmt.Sprintf("takes more than %s of memory to load; simplify it", bytesize.Exact(limits.Memory))
 	case strings.HasPrefix(said, sandboxFailure):
 		return rendered{}, errors.New(strings.TrimSpace(said))
+	case errors.Is(cause, errNotText):
+		text = errNotText.Error()
 	}
+	return refusedWhole(project, text), nil
+}
+
+// refusedWhole is the result of a project whose problem has no line.
+func refusedWhole(project Project, text string) rendered {
 	at := place{file: project.Dir}
 	if len(project.Files) > 0 {
 		at = place{project.Files[0], 1}
 	}
-	return rendered{Findings: []swarm.Finding{{Class: swarm.Refused, File: at.file, Line: at.line, Text: text}}}, nil
+	return rendered{Findings: []swarm.Finding{{Class: swarm.Refused, File: at.file, Line: at.line, Text: text}}}
 }
 
 func firstLine(said string, cause error) string {
