@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"os"
 	"slices"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/cli/env"
+	"github.com/gitswarm/gitswarm/internal/imageedit"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -21,14 +21,14 @@ import (
 // lookupTimeout limits how long a release waits for the cluster's variables.
 const lookupTimeout = 15 * time.Second
 
-// cluster is what the cluster adds to the files in git. It is zero if no cluster is accessible.
+// cluster is what the cluster adds to the files in git.
 type cluster struct {
 	status    status.Status
-	variables map[swarm.StackName]map[string]string
+	variables map[swarm.StackName]map[string]string // nil if they are not known
+	failure   error                                 // why they are not
 }
 
-// readCluster updates r.cluster. A release works without a cluster, so a failure is only a warning;
-// --wait checks the result.
+// readCluster updates r.cluster. Most releases work without a cluster, so a failure is left to checkEffect.
 func (r *release) readCluster(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
@@ -45,23 +45,45 @@ func (r *release) readCluster(ctx context.Context) {
 	case err == nil:
 		r.cluster = c
 	case failed != nil && failed.Status == http.StatusNotFound: // an earlier release, which stores no variables
+		r.cluster.variables = map[swarm.StackName]map[string]string{}
 	case failed != nil && failed.Status == http.StatusUnprocessableEntity:
-		fmt.Fprintln(r.app.Stderr, "warning: cannot check whether a stored variable overrides the image, because the manager runs an older version; run `gitswarm cluster upgrade`")
-	case cmp.Or(r.app.Host, r.app.Context, os.Getenv("GITSWARM_HOST"), os.Getenv("GITSWARM_CONTEXT")) != "":
-		fmt.Fprintln(r.app.Stderr, "warning: cannot check whether a stored variable overrides the image:", err)
+		r.cluster.failure = errors.New("the manager runs an older version; run `gitswarm cluster upgrade`")
+	default:
+		r.cluster.failure = err
 	}
 }
 
-// storedVariables implements imageedit.Editor.Stored. A stack of the same name that runs another
-// environment or branch is another stack: this one is on another cluster.
+// storedVariables implements imageedit.Editor.Stored.
 func (r *release) storedVariables(environment string, stack swarm.StackName) map[string]string {
-	for _, source := range r.cluster.status.Sources {
-		otherEnvironment := environment != "" && source.Environment != "" && source.Environment != environment
-		if slices.Contains(source.Stacks, string(stack)) && (otherEnvironment || branchOf(source) != r.branch) {
-			return nil
-		}
+	if !r.deploysHere(environment, stack) {
+		return nil
 	}
 	return r.cluster.variables[stack]
+}
+
+// deploysHere returns false if the cluster's stack of that name runs another environment or branch. It is then
+// another stack, and this one is on another cluster.
+func (r *release) deploysHere(environment string, stack swarm.StackName) bool {
+	return !slices.ContainsFunc(r.cluster.status.Sources, func(source status.Source) bool {
+		otherEnvironment := environment != "" && source.Environment != "" && source.Environment != environment
+		return slices.Contains(source.Stacks, string(stack)) && (otherEnvironment || branchOf(source) != r.branch)
+	})
+}
+
+// checkEffect fails if a stored variable could override an edit, and the stack's cluster cannot tell.
+func (r *release) checkEffect(ctx context.Context, editor *imageedit.Editor, edited imageedit.Result) error {
+	for _, c := range edited.Changes {
+		if r.cluster.variables != nil && r.deploysHere(c.Environment, c.Stack) {
+			continue
+		}
+		if name := editor.Overridable(ctx, edited, c); name != "" {
+			cause := cmp.Or(r.cluster.failure, errors.New("this cluster deploys another environment or branch"))
+			return fmt.Errorf("nothing was pushed, because the image of %s would not change if the cluster stores %s, which cannot be checked: %w\n"+
+				"Give this command access to the cluster with --context or GITSWARM_HOST, or set %[2]s under `variables:` in gitswarm.yaml",
+				serviceName(c), name, cause)
+		}
+	}
+	return nil
 }
 
 // checkSources fails if no commit can reach one of the stacks.

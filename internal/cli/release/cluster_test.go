@@ -3,6 +3,7 @@ package release
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -44,11 +45,10 @@ func TestAnOlderManagerListsVariables(t *testing.T) {
 				json.NewEncoder(w).Encode(status.Status{})
 			}
 		})
-		var stderr strings.Builder
-		r := &release{app: &cli.App{Host: host, Stderr: &stderr}}
+		r := &release{app: &cli.App{Host: host}}
 		r.readCluster(t.Context())
-		if _, known := r.cluster.variables["shop"]["TAG"]; known == exposed || strings.Contains(stderr.String(), "gitswarm cluster upgrade") != exposed {
-			t.Errorf("exposed = %t: got the variables %v and the output %q", exposed, r.cluster.variables, &stderr)
+		if _, known := r.cluster.variables["shop"]["TAG"]; known == exposed || strings.Contains(fmt.Sprint(r.cluster.failure), "gitswarm cluster upgrade") != exposed {
+			t.Errorf("exposed = %t: got the variables %v and the failure %v", exposed, r.cluster.variables, r.cluster.failure)
 		}
 	}
 }

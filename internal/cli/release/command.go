@@ -21,6 +21,7 @@ type options struct {
 	url, remote, branch, path, environment string
 	message, forge                         string
 	pullRequest, allowShared, dryRun       bool
+	downgrade                              bool
 	wait                                   cli.WaitFlags
 }
 
@@ -34,8 +35,8 @@ func Command(a *cli.App) *cobra.Command {
 			"gitswarm.yaml, and keeps comments and formatting.\n\n" +
 			"It runs git with your credentials and signing key, on top of the remote branch. Your files, index and\n" +
 			"local branches stay as they are. If someone else pushes first, it tries again. If the branch already has\n" +
-			"the images, it commits nothing.\n\n" +
-			"If it can reach the cluster, it takes stored variables into account, and fails if one overrides the image.\n" +
+			"the images, it commits nothing. If it has a newer version of one, the exit code is 5.\n\n" +
+			"It fails if a stored variable overrides the image, or if one could and the cluster cannot be asked.\n" +
 			"With --wait, the exit code is the rollout's result, as for `gitswarm status --wait`; 0 means that the\n" +
 			"images run.",
 		Example: "  gitswarm release shop/web=registry.example.com/web:1.5 --wait\n" +
@@ -58,6 +59,7 @@ func Command(a *cli.App) *cobra.Command {
 	flags.StringVar(&o.branch, "branch", "", "branch that the cluster deploys (default: the remote's HEAD)")
 	flags.StringVar(&o.path, "path", "", "directory within the repository, if the source has one")
 	flags.StringVar(&o.environment, "environment", "", "environment to change, as defined in gitswarm.yaml")
+	flags.BoolVar(&o.downgrade, "downgrade", false, "replace an image even if the branch has a newer version")
 	o.addPublishFlags(cmd)
 	o.wait.Add(cmd)
 	cmd.MarkFlagsMutuallyExclusive("repo", "remote")

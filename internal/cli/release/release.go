@@ -106,7 +106,7 @@ func (r *release) publish(ctx context.Context) (result, error) {
 	case err != nil:
 		return result{}, err
 	case r.dryRun || len(e.Files) == 0:
-		return e.result(r.branch), r.checkShared(e)
+		return e.result(r.branch), cmp.Or(r.checkOrder(ctx, e), r.checkShared(e))
 	case r.pullRequest:
 		return r.propose(ctx, e)
 	}
@@ -148,6 +148,9 @@ func (r *release) edit(ctx context.Context, commit *gitsync.Commit) (edit, error
 	editor := imageedit.Editor{Files: commit.Tree, Tree: commitfiles.Of(commit.Tree), Search: r.search(), InProcess: true, Stored: r.storedVariables}
 	defer editor.Close()
 	edited, err := editor.Set(ctx, r.targets)
+	if err == nil && !r.wait.Wait { // which checks the result
+		err = r.checkEffect(ctx, &editor, edited)
+	}
 	e := edit{Result: edited, parent: commit}
 	if r.promotion != nil {
 		return r.promotion.review(e, err)
@@ -184,7 +187,13 @@ func (r *release) resolveTargets(commit *gitsync.Commit) {
 
 func (r *release) search() gitsync.Search {
 	name := path.Base(strings.ReplaceAll(strings.TrimSuffix(strings.TrimRight(r.repo.URL, "/"), ".git"), ":", "/"))
-	return gitsync.Search{Path: r.path, Environment: r.environment, Rule: swarm.DiscoverAll, Repository: strings.ToLower(name)}
+	known := map[swarm.StackName]string{} // some stacks keep a name that their files no longer imply
+	for _, stack := range r.cluster.status.Stacks {
+		if r.deploysHere(r.environment, swarm.StackName(stack.Name)) {
+			known[swarm.StackName(stack.Name)] = stack.Path
+		}
+	}
+	return gitsync.Search{Path: r.path, Environment: r.environment, Rule: swarm.DiscoverAll, Repository: strings.ToLower(name), Known: known}
 }
 
 func (r *release) checkShared(e edit) error {
@@ -202,7 +211,7 @@ func (r *release) checkShared(e edit) error {
 // That cannot conflict, unlike a rebase, and finds the image even if it has moved to another file.
 func (r *release) push(ctx context.Context, e edit, branch string) (result, error) {
 	for attempt := 1; len(e.Files) > 0; attempt++ {
-		if err := r.checkShared(e); err != nil {
+		if err := cmp.Or(r.checkOrder(ctx, e), r.checkShared(e)); err != nil {
 			return result{}, err
 		}
 		done := e.result(branch)

@@ -97,10 +97,11 @@ func TestALostRaceIsRetriedOnTheNewFiles(t *testing.T) {
 	setUp(t)
 	sh(t, `git clone -q $ORIGIN ci; mkdir -p ci/.git/hooks
 		printf '#!/bin/sh\nenv -u GIT_DIR git -C $ROOT/other push -q || true' >ci/.git/hooks/pre-push; chmod +x ci/.git/hooks/pre-push
-		cd other; echo 'services: {web: {image: app:$TAG}}' >shop/compose.yaml; echo TAG=1 >shop/.env; git add .; git commit -qm move`)
+		cd other; echo 'services: {web: {image: app:$TAG}}' >shop/compose.yaml
+		echo 'environments: {production: {stacks: [{path: shop, variables: {TAG: "1"}}]}}' >gitswarm.yaml; git add .; git commit -qm move`)
 	t.Chdir("ci")
 	wantRelease(t, "shop/web=app:2", "trying again")
-	wantOutput(t, "git -C $ORIGIN show main:shop/.env", "TAG=2")
+	wantOutput(t, "git -C $ORIGIN show main:gitswarm.yaml | grep -o 'TAG: ...'", `TAG: "2"`)
 }
 
 func TestSimultaneousReleasesAllArrive(t *testing.T) {
@@ -188,4 +189,27 @@ func TestAReleaseReadsASubmoduleButDoesNotEditIt(t *testing.T) {
 	wantRelease(t, "shop/web=app:2", "pushed")
 	wantOutput(t, "git -C $ORIGIN rev-parse main:shop/lib", sh(t, "git -C ../lib rev-parse HEAD"))
 	wantRelease(t, "shop/db=db:2", "error: is in the submodule")
+}
+
+func TestAnOlderReleaseDoesNotReplaceANewerOne(t *testing.T) {
+	setUp(t)
+	t.Chdir("other")
+	wantRelease(t, "shop/web=app:1.10", "pushed")
+	wantRelease(t, "shop/web=app:1.9", "error: has the newer image app:1.10")
+	wantRelease(t, "shop/web=app:1.9 --downgrade", "pushed")
+
+	older, newer := sh(t, "git rev-parse HEAD~"), sh(t, "git rev-parse HEAD")
+	wantRelease(t, "shop/web=app:sha-"+older, "pushed")
+	wantRelease(t, "shop/web=app:sha-"+newer, "pushed")
+	wantRelease(t, "shop/web=app:sha-"+older, "error: has the newer image")
+}
+
+func TestWithoutTheClusterOnlyAnEditThatNoVariableCanOverrideIsPushed(t *testing.T) {
+	setUp(t)
+	t.Chdir("other")
+	sh(t, `echo 'services: {a: {image: "app:${A:-1}"}, b: {image: app:$B}, c: {image: "${REGISTRY:-r.test}/app:1"}}' >shop/compose.yaml
+		echo B=1 >shop/.env; git add .; git commit -qm variables; git push -q`)
+	wantRelease(t, "shop/a=app:2", "error: if the cluster stores A")
+	wantRelease(t, "shop/b=app:2", "error: if the cluster stores B")
+	wantRelease(t, "shop/c=r.test/app:2", "pushed")
 }

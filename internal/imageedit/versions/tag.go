@@ -132,6 +132,9 @@ func change(from, to string) swarm.UpdateTrack {
 	return a.changeTo(b)
 }
 
+// Precedes reports whether the second tag is an update of the first.
+func Precedes(older, newer string) bool { return change(older, newer) != "" }
+
 // Ahead reports whether a rejected version would otherwise still be an update of an image.
 func Ahead(r swarm.RejectedVersion, image string, digest swarm.Digest) bool {
 	tag := ParseReference(image).Tag

@@ -94,3 +94,9 @@ func gitIn(ctx context.Context, dir string, args ...string) (string, error) {
 	cmd.Dir = dir
 	return run(cmd, "")
 }
+
+// IsAncestor reports whether the current directory's repository has two commits, and one leads to the other.
+func IsAncestor(ctx context.Context, ancestor, commit string) bool {
+	_, err := gitIn(ctx, ".", "merge-base", "--is-ancestor", ancestor, commit)
+	return err == nil
+}
