@@ -316,6 +316,7 @@ func (r *round) openPull(pull forge.PullRequest) reviews.PullRequest {
 		Unblocked: r.active < state.triedWithActive || r.repo.head != state.triedAtHead,
 		Excluded:  r.repo.config.Filter.Excludes(pullfilter.PullRequest{Draft: pull.Draft, Bot: pull.Bot, Author: pull.Author, HasLabel: pull.HasLabel}),
 	}
+	p.NoRollback = pull.HasLabel(reviews.NoRollbackLabel)
 	if !p.New {
 		p.Base = cmp.Or(state.base, p.Base)
 	}

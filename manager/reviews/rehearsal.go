@@ -19,9 +19,12 @@ const (
 	maxNameSize = 100 // bytes
 )
 
-// withRehearsal returns the result of a commit whose preview has the given one. A rollback that would not work does
-// not fail the status, because the upgrade of a third party's application could then never be merged.
-func (r Running) withRehearsal(preview result) result {
+// NoRollbackLabel on a pull request accepts that a rollback would not work. Without it, the upgrade of a third party's
+// application could never be merged.
+const NoRollbackLabel = "no-rollback"
+
+// withRehearsal returns the result of a commit whose preview has the given one.
+func (r Running) withRehearsal(p PullRequest, preview result) result {
 	switch rehearsal := r.Rehearsal; {
 	case rehearsal.Phase() == previewenv.Rehearsing:
 		preview.state, preview.summary = Pending, "rehearsing"
@@ -33,6 +36,8 @@ func (r Running) withRehearsal(preview result) result {
 		preview.state, preview.summary = Failure, "could not be rehearsed; run `gitswarm preview inspect` to see why"
 	case rehearsal.Migration == previewenv.SeedWithheld:
 		preview.state, preview.summary = Failure, "its rehearsal got no data; run `gitswarm preview inspect` to see why"
+	case rehearsal.RollbackFails() && !p.NoRollback:
+		preview.state, preview.summary = Failure, "a rollback would not work; to accept that, add the label "+NoRollbackLabel
 	case rehearsal.RollbackFails():
 		preview.summary += ", but a rollback would not work"
 	case r.missesRehearsal():

@@ -91,7 +91,7 @@ func TestStatusAndCommentAgreeOnEveryRehearsal(t *testing.T) {
 		{func(p *Running, _ *R) { p.State.Phase = previewenv.Failed }, Failure, "failed or was rolled back", "The migration succeeded"},
 		{func(_ *Running, r *R) {
 			r.Rollback, r.Checks[0].Failed, r.Checks[0].RequestsFailed = previewenv.Unhealthy, true, true
-		}, Success, "deployed, but a rollback would not work", "`shop/web` returned server errors for `GET /`."},
+		}, Failure, "a rollback would not work; to accept that, add the label no-rollback", "`shop/web` returned server errors for `GET /`."},
 		{func(_ *Running, r *R) { r.Baseline, r.Rollback = previewenv.Unhealthy, "" }, Success, "deployed", "even before the migration"},
 		{func(_ *Running, r *R) { r.Baseline, r.Rollback = previewenv.NotRendered, "" }, Success, "deployed", "A rollback was not checked"},
 		{func(_ *Running, r *R) { r.Migration = previewenv.NoSeed }, Success, "but not rehearsed", "**The migration was not rehearsed**"},
@@ -114,6 +114,15 @@ func TestStatusAndCommentAgreeOnEveryRehearsal(t *testing.T) {
 		if strings.Contains(status.Text+comment, "secret") {
 			t.Errorf("a container's output is published:\n%s", comment)
 		}
+	}
+}
+
+func TestALabelAcceptsThatARollbackWouldNotWork(t *testing.T) {
+	preview, pull := rehearsed(), PullRequest{Number: 7, Commit: "new", NoRollback: true}
+	preview.Rehearsal.Rollback = previewenv.Unhealthy
+	s := State{Preview: true, Open: []PullRequest{pull}, Running: []Running{preview}}
+	if status := s.status(pull, swarm.Review{}); status.State != Success || status.Text != "pr-7: deployed, but a rollback would not work" {
+		t.Errorf("got %+v", status)
 	}
 }
 

@@ -24,7 +24,7 @@ func (s State) result(p PullRequest, review swarm.Review) result {
 	refused := review.Refused != "" && (review.Preview == p.Commit || review.Declined == p.Commit)
 	switch {
 	case preview.hasCommit(p.Commit):
-		return s.deployment(*preview, review)
+		return s.deployment(p, *preview, review)
 	case s.Preview && p.Excluded != "":
 		return notNeeded(p.Excluded)
 	case refused && review.Refused == Unchanged:
@@ -92,7 +92,7 @@ func pendingTimeout(stage string) time.Duration {
 }
 
 // deployment returns the result of a commit that the preview was requested to run.
-func (s State) deployment(preview Running, review swarm.Review) result {
+func (s State) deployment(p PullRequest, preview Running, review swarm.Review) result {
 	state, stage := preview.state(), preview.stage()
 	timeout := pendingTimeout(stage)
 	switch last := review.Last; {
@@ -106,7 +106,7 @@ func (s State) deployment(preview Running, review swarm.Review) result {
 	case state.Phase == previewenv.Building:
 		return result{Pending, "building", "**The preview is being built.**"}
 	}
-	return preview.withRehearsal(s.rollout(preview, review))
+	return preview.withRehearsal(p, s.rollout(preview, review))
 }
 
 // failedLoad returns the result of a preview whose data could not be loaded.

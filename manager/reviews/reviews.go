@@ -52,6 +52,7 @@ type PullRequest struct {
 	Refused   time.Time // when the preview last failed to start; zero if this leader has not tried
 
 	Excluded    string    // why the filter denies it an automatic preview; empty if it matches
+	NoRollback  bool      // it has NoRollbackLabel
 	PlanFailed  bool      // at Unplanned; otherwise the forge has rejected the comment
 	Unblocked   bool      // something has changed that may have caused the refusal, such as the number of previews
 	StatusRetry time.Time // earliest next attempt after the forge has rejected a status

@@ -9,10 +9,7 @@ import (
 	"time"
 )
 
-const (
-	rollbackWarning     = ", but a rollback would not work"
-	maxRehearsalBackoff = 5 * time.Minute
-)
+const maxRehearsalBackoff = 5 * time.Minute
 
 // rehearsal is what the containers of a preview's rehearsals have done for one commit.
 type rehearsal struct {
@@ -52,6 +49,10 @@ func (w *world) commentSays(p *pullRequest, phrases ...string) bool {
 
 // failsRehearsal reports whether the comment gives a reason for a failed status. judgeRehearsal verifies it.
 func (w *world) failsRehearsal(p *pullRequest) bool {
+	return w.failsMigration(p) || w.commentSays(p, "A rollback would not work")
+}
+
+func (w *world) failsMigration(p *pullRequest) bool {
 	return w.commentSays(p, "The migration failed", "The new release did not become healthy", "could not be rehearsed",
 		"no longer gets its data")
 }
@@ -113,16 +114,16 @@ func (w *world) misreport(p *pullRequest, want preview) string {
 		unless(!says("could not be rehearsed"), "says that the commit was refused, which its preview was not"),
 		unless(!says("The new release did not become healthy") || w.outlookOf(want) != mustRun, "blames a release that works"),
 		unless(!says("The migration failed") || failed, "reports a failure, but no migration has failed"),
-		unless(!failed || w.failsRehearsal(p) || interrupted && !passed, "does not report the migration that failed"),
+		unless(!failed || w.failsMigration(p) || interrupted && !passed, "does not report the migration that failed"),
 		unless(!passed || !skipped, "reports a success, but a migration has not run"),
-		unless(!says("**Data:**") || r.optional || passed || w.failsRehearsal(p) || says("rehears") || notLoaded, "has no rehearsal, although the preview has data"),
+		unless(!says("**Data:**") || r.optional || passed || w.failsMigration(p) || says("rehears") || notLoaded, "has no rehearsal, although the preview has data"),
 		unless(!says("was not rehearsed") || r.optional, "says that there was no data to rehearse on"),
 		unless(!says("was not rehearsed") || !says("needs a grant", "has no mask") || !status.saysDeployed(),
 			"names a missing grant as the reason for no rehearsal, but the commit has %v", status),
 		unless(!says("A rollback would not work") || rejected, "warns of a rollback, but the old release has not failed"),
 		unless(!rejected || !passed || says("A rollback would not work"), "does not say that the old release has failed"),
 		unless(!unchecked || !says("A rollback would work"), "vouches for a rollback that the migration breaks"),
-		unless(!status.saysDeployed() || strings.HasSuffix(status.Description, rollbackWarning) == says("A rollback would not work"),
+		unless(!strings.Contains(status.Description, "a rollback would not work") || says("A rollback would not work"),
 			"does not agree with %v about a rollback", status))
 }
 

@@ -46,7 +46,7 @@ var rehearsals = []rehearsal{
 	{postgres, addColumn, "success", []string{migrated, rollbackWorks}, []string{rewritten}, "deployed$"},
 	{postgres, uniqueIndex, "failure", []string{migrationFailed}, []string{"rollback would"}, "the migration failed"},
 	{postgres, widenColumn, "success", []string{migrated, ordersRewritten, rollbackWorks}, nil, "deployed$"},
-	{postgres, dropColumn, "success", []string{migrated, rollbackFails}, []string{rewritten}, "a rollback would not work"},
+	{postgres, dropColumn, "failure", []string{migrated, rollbackFails}, []string{rewritten}, "a rollback would not work"},
 	{mariadb, addColumn, "success", []string{migrated, rollbackWorks}, nil, "deployed$"},
 	{mariadb, uniqueIndex, "failure", []string{migrationFailed}, []string{"rollback would"}, "the migration failed"},
 }
