@@ -86,7 +86,11 @@ func showStatus(ctx context.Context, a *cli.App, stack string, all bool) error {
 	if err := client.Get(ctx, "/v1/tasks", url.Values{"target": {stack}}, &tasks); err != nil {
 		return err
 	}
-	return a.Show(one, func(bool) { writeStack(a, a.Stdout, page, one, tasks) })
+	shown := struct {
+		status.Stack
+		Problems []status.Problem `json:"problems,omitempty"`
+	}{one, problemsOf(one, page.Problems)}
+	return a.Show(shown, func(bool) { writeStack(a, a.Stdout, page, one, tasks) })
 }
 
 // statusAbout returns the cluster's status. If a stack is named, it may lack the others.
