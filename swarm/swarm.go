@@ -50,9 +50,9 @@ type Revision string
 // NewRevision writes the Revision of a commit of a branch.
 func NewRevision(branch, commit string) Revision { return Revision(branch + "@sha1:" + commit) }
 
-// Branch returns the part before "@".
+// Branch returns the part before the last "@". A branch's name may contain others.
 func (r Revision) Branch() string {
-	branch, _, _ := strings.Cut(string(r), "@")
+	branch, _, _ := strings.CutLast(string(r), "@")
 	return branch
 }
 

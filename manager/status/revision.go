@@ -57,7 +57,7 @@ func Matches(revision swarm.Revision, text string) bool {
 func RevisionPrefix(text string) swarm.Revision { return swarm.NewRevision(splitRevision(text)) }
 
 func splitRevision(text string) (branch, digits string) {
-	if branch, rest, ok := strings.Cut(text, "@"); ok {
+	if branch, rest, ok := strings.CutLast(text, "@"); ok {
 		return branch, strings.ToLower(strings.TrimPrefix(rest, "sha1:"))
 	}
 	return "", strings.ToLower(text)
