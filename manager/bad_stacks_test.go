@@ -10,6 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -62,14 +63,18 @@ func TestNoStackKeepsAnotherFromItsCommit(t *testing.T) {
 		}
 		before := s.record("good").Head
 		s.push(files)
-		err := s.manager.SyncSource(s.Context(), s.source)
+		s.synced()
+		s.until("the commit is accepted", func(v *store.View) bool { // an attempt that a rollout overtakes is repeated
+			source, _ := v.Source(s.source)
+			return source.Status.Head != before.Revision || source.Status.Problem != ""
+		})
 
 		view := s.config.Store.View()
 		source, _ := view.Source(s.source)
 		good := s.record("good")
 		admitted := good.Problem == nil || good.Problem.Kind == swarm.ProblemApproval // as for the removal of an earlier stack
-		if err != nil || source.Status.Problem != "" || !admitted || good.Head.Content == before.Content {
-			t.Fatalf("the good stack did not get its commit: %v; source: %q; stack: %+v", err, source.Status.Problem, good.Problem)
+		if source.Status.Problem != "" || !admitted || good.Head.Content == before.Content {
+			t.Fatalf("the good stack did not get its commit; source: %q; stack: %+v", source.Status.Problem, good.Problem)
 		}
 		if slices.ContainsFunc(view.Stacks(), func(r swarm.StackRecord) bool { return r.Problem == nil && r.Accepted.Content == "" && !r.Removing }) {
 			t.Fatal("a stack is neither accepted nor refused")
