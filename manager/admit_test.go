@@ -254,8 +254,8 @@ func TestUndoingARollbackLeavesNoHold(t *testing.T) {
 	s.healthy("shop")
 	s.pushWeb("1", "    environment: {LEVEL: debug}\n")
 	newest := s.healthy("shop").Accepted
-	for range 2 {
-		_, err := s.manager.Rollback(t.Context(), "shop", "", "ana")
+	for _, to := range []swarm.Revision{"", newest.Revision} {
+		_, err := s.manager.Rollback(t.Context(), "shop", to, "ana")
 		must(t, err)
 		s.until("the rollback has ended", func(v *store.View) bool {
 			r, _ := v.Stack("shop")

@@ -82,8 +82,8 @@ func TestEachCommandIsOneChange(t *testing.T) {
 	recorded(changelog.Restart, s.manager.Restart(ctx, "shop", nil, "ana"))
 	_, err := s.manager.Rollback(ctx, "shop", "", "ana")
 	recorded(changelog.Rollback, err)
-	for range 2 { // to the newest commit, and back again
-		_, err = s.manager.Rollback(ctx, "shop", "", "ana")
+	for _, to := range []swarm.Revision{s.record("shop").Head.Revision, ""} { // to the newest commit, and back again
+		_, err = s.manager.Rollback(ctx, "shop", to, "ana")
 		recorded(changelog.Rollback, err)
 	}
 	recorded(changelog.Retry, s.manager.Retry(ctx, "shop", "ana"))
