@@ -178,7 +178,8 @@ func (w wait) judgeWithoutPart(r swarm.StackRecord) (outcome Outcome, decided, f
 
 // needsOperator reports whether an unfinished part is held up by something that its record cannot know.
 func (w wait) needsOperator(r swarm.StackRecord, source swarm.Source, part *changelog.Part) bool {
-	if _, incomplete := w.incompleteDataOutcome(r); incomplete {
+	_, incomplete := w.incompleteDataOutcome(r)
+	if _, reverted := w.revertedUpgradeOutcome(r); incomplete || reverted {
 		return true
 	}
 	return part.State.Outcome == changelog.Pending && (source.Suspended != "" || detached(r, source) || w.cannotHaveVolume(r))

@@ -186,6 +186,9 @@ func (w wait) judgeRollout(r swarm.StackRecord) (Outcome, bool) {
 		}
 		return w.judgeServices(r)
 	case swarm.PhaseWaiting:
+		if outcome, found := w.revertedUpgradeOutcome(r); found {
+			return outcome, true
+		}
 		return Outcome{Text: fmt.Sprintf("%s is waiting: %s", name, rollout.Why)}, false
 	case swarm.PhaseHealthy:
 		return w.judgeServices(r)

@@ -33,7 +33,11 @@ func (w wait) judgeSucceededCommit(r swarm.StackRecord, change changelog.Change,
 	halted := r.Suspended != "" || changelog.OfPhase(r.Rollout.Phase, "").Outcome == changelog.Failed
 	switch {
 	case w.undone(r, change, part):
-		return superseded("has been undone, and the stack runs " + Target(r).Revision.Short())
+		why := "has been undone, and the stack runs " + Target(r).Revision.Short()
+		if r.Head.Revision == part.To.Revision && r.Problem != nil && r.Problem.Kind == swarm.ProblemQuarantine {
+			why += "; to deploy it again → gitswarm retry " + string(r.Name)
+		}
+		return superseded(why)
 	case r.Leaves() && !r.Rollout.Handover.Failed:
 		return superseded("the stack is being removed")
 	case r.IsStopped() && unaffected:
