@@ -51,12 +51,28 @@ func (r *renderer) admitAs(ctx context.Context, command store.Command, given con
 			err = p.rejected("nothing was changed")
 		}
 		if err == nil {
-			err = r.write(ctx, p, command)
+			err = r.writeWithVariables(ctx, p, command)
 		}
 		if !errors.Is(err, errOvertaken) {
 			return err
 		}
 	}
+}
+
+// writeWithVariables is write for a command that the stored variables may have to follow.
+func (r *renderer) writeWithVariables(ctx context.Context, p *proposal, command store.Command) (err error) {
+	operate := command.Operate
+	if operate == nil {
+		return r.write(ctx, p, command)
+	}
+	if operate.Variables, err = r.variablesOfOperation(ctx, p.view, *operate); err != nil {
+		return err
+	}
+	defer func() { operate.Variables = nil }() // another attempt begins with a dry run on a newer state
+	if err = r.write(ctx, p, command); operate.Variables != nil && errors.Is(err, store.ErrStale) {
+		return errOvertaken
+	}
+	return err
 }
 
 // proposalOf returns what a command would change.
@@ -96,6 +112,11 @@ func (r *renderer) proposalOf(ctx context.Context, command store.Command, given 
 			c.former = renamedFrom(command, now.Name)
 		}
 		c.approved = operate.Rollback == nil && isAdmitted(old, next)
+		if operate.Rollback != nil && c.changes {
+			if err := r.askForRevivedValues(ctx, before, c); err != nil {
+				return nil, err
+			}
+		}
 		if c.changes || len(c.starts) > 0 {
 			p.candidates = append(p.candidates, c)
 		}

@@ -59,7 +59,10 @@ func TestOnlyARiskThatArisesDuringAWaitNeedsAnotherApproval(t *testing.T) {
 			if test.window {
 				s.pushAndSync(map[string]string{"gitswarm.yaml": listingWithWindow(-time.Hour, stacks)})
 			}
-			if test.newRisk {
+			if canceled := test.window && test.newRisk; canceled {
+				s.settlesOn("shop", "pg")
+				s.approve(s.planIn(s.manager.Retry(t.Context(), "shop", "ana"), "remains in volume shop/pg"))
+			} else if test.newRisk {
 				second := s.asks("shop", "remains in volume shop/pg")
 				s.pushAndSync(map[string]string{"README": "unrelated"})
 				s.approvalFails(first)

@@ -18,6 +18,8 @@ func TestOnlyValuesInPublicKeysAreRevealed(t *testing.T) {
 		}
 	}
 	expect("map[PASSWORD:<PASSWORD> TAG:2 UNUSED:<UNUSED>]")
-	s.setVariable("TAG", "db://ana:secret@db")
+	secret := control.VariablesRequest{Set: map[string]string{"TAG": "db://ana:secret@db"}}
+	_, err := s.manager.putVariables(t.Context(), "shop", secret, "ana") // it stays stored until it is refused
+	must(t, err)
 	expect("map[PASSWORD:<PASSWORD> TAG:<TAG> UNUSED:<UNUSED>]")
 }

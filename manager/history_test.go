@@ -17,7 +17,7 @@ func TestRollbackToRolloutTellsVariablesApart(t *testing.T) {
 	}
 	for _, password := range []string{"first", "third", "second"} {
 		_, err := s.manager.RollbackToRollout(t.Context(), "shop", rollouts[password], "ana")
-		must(t, err)
+		s.approveRevivedPassword(err)
 		s.runsWithPassword(password)
 	}
 }

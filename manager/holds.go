@@ -24,7 +24,7 @@ import (
 // A commit that falls under deployment windows or after:, or that waits for the other stacks of
 // its change, stays the stack's Head until it is released here.
 // Restarts, scaling, secret rotation and rollbacks work from the accepted revision,
-// so they are never held and cannot deploy a held commit.
+// so they are never held and cannot deploy a held commit. A rollback cancels it.
 
 // holdCheckInterval is how often held commits are compared with the clock. Unlike a timer for the
 // next window, this also notices when the clock is set.
@@ -215,6 +215,11 @@ func (m *Manager) Expedite(ctx context.Context, name swarm.StackName, reason, by
 		return "", fmt.Errorf("expedite %s: the stack is stopped; run `gitswarm start %[1]s` first", name)
 	case record.Suspended != "":
 		return "", fmt.Errorf("expedite %[1]s: the stack is suspended; run `gitswarm stack resume %[1]s` first", name)
+	}
+	if record.Problem != nil && record.Problem.Kind == swarm.ProblemQuarantine && changelog.HeadRolledBackManually(record) {
+		if err := m.Retry(ctx, name, by); err != nil { // a rollback has canceled the commit
+			return "", err
+		}
 	}
 	expedite := store.Expedite{Revision: record.Head.Revision, Reason: reason}
 	return expedite.Revision, m.operate(ctx, by, store.Operate{Stack: name, Expedite: &expedite})

@@ -62,6 +62,10 @@ func TestWindowHoldsCommitsButNoOperation(t *testing.T) {
 	stillHeld(4, second)
 	_, err = s.manager.Rollback(t.Context(), "shop", first, "ana")
 	must(t, err)
+	if s.rolloutEnds(5, swarm.PhaseHealthy); s.record("shop").Held() {
+		t.Fatal("the rollback has not canceled the held commit")
+	}
+	must(t, s.manager.Retry(t.Context(), "shop", "ana"))
 	stillHeld(5, first)
 
 	s.pushAndSync(map[string]string{"gitswarm.yaml": listingWithWindow(-time.Hour, "{path: shop}")})

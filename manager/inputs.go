@@ -192,9 +192,6 @@ func (c *candidate) isOnlyRetried() bool {
 		waitsAgain := old.Problem.Kind == swarm.ProblemApplied && c.problem != nil && c.problem.Kind == swarm.ProblemApplied
 		return waitsAgain && c.head.Variables == old.Head.Variables
 	}
-	refuses := func(p *swarm.Problem) bool {
-		return p != nil && (p.Kind == swarm.ProblemLoad || p.Kind == swarm.ProblemPolicy)
-	}
 	refusedAgain := refuses(old.Problem) && refuses(c.problem)
 	return old.Problem.Kind == swarm.ProblemWaiting || old.AwaitsBuild() || refusedAgain
 }

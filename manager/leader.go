@@ -69,6 +69,7 @@ func (l *leader) controllers() []controller.Controller {
 		controller.Wrap("holds", l.commits.releaseHolds),
 		l.commits.handoversController(),
 		l.commits.failedAppliesController(),
+		l.commits.followedVariablesController(),
 		controller.Wrap("volume-moves", l.moveVolumes),
 		controller.Wrap("standby", l.keepStandbyCopies),
 		controller.Wrap("images", l.images.Run),
@@ -129,6 +130,9 @@ func (a *accepter) accept(ctx context.Context, answer gitsync.Report) error {
 
 	postponed := commit.postponeVariables(before)
 	if accept, changed := commit.acceptance(source, answer.At, began); changed {
+		if err := a.takeBackRefusedVariables(ctx, commit.view, accept); err != nil {
+			return fmt.Errorf("accept %s: %w", answer.Commit.Revision, err)
+		}
 		request := describeCommit(answer.Commit)
 		request.Parts = append(a.inheritedParts(ctx, commit, accept.Stacks), commit.conflicts...)
 		if err := a.write(ctx, &commit.proposal, store.Command{AcceptStacks: accept, Change: request}); err != nil {
@@ -213,5 +217,6 @@ func (a *advancer) advance(ctx context.Context, view *store.View, name swarm.Sta
 	if isNoop(decide) {
 		return a.settleChanges(ctx, view, stack, askAt)
 	}
+	decide.Variables = a.variablesOfDecision(ctx, view, stack.Record, decide.Decision)
 	return askAt, a.propose(ctx, store.Command{At: now, Decide: &decide})
 }

@@ -46,6 +46,11 @@ func (m *Manager) renew(ctx context.Context, name swarm.StackName, renewal build
 	if renewal.NoCache && !slices.ContainsFunc(stack.Services, func(s swarm.Service) bool { return isBuilt(s) && renewal.Selects(s) }) {
 		return fmt.Errorf("restart %s: --no-cache has no effect, because no selected service is built; use --pull to pull newer images", name)
 	}
+	if unrelated, err := m.failedWithSameImages(ctx, record, stack); err != nil {
+		return fmt.Errorf("restart %s: %w", name, err)
+	} else if unrelated {
+		return m.redeployBase(ctx, record, renewal, by)
+	}
 	if moved, err := m.rebaseHead(ctx, record, renewal, by); moved || err != nil {
 		return err
 	}
@@ -78,6 +83,19 @@ func (m *Manager) renew(ctx context.Context, name swarm.StackName, renewal build
 	}
 	_, err = m.switchRevision(ctx, record, control.Switch{Retry: true}, "", by) // the user asks for these images again
 	return err
+}
+
+// failedWithSameImages reports whether the accepted stack is a change of variables that was taken back, and that
+// selected no other image. New images are then not meant to repair it.
+func (m *Manager) failedWithSameImages(ctx context.Context, record swarm.StackRecord, accepted *swarm.Stack) (bool, error) {
+	base, stored := revisions.Base(record), m.store.View().Variables(record.Source, record.Name, false)
+	failed := base.Revision == record.Accepted.Revision && base.Content != record.Accepted.Content
+	if !failed || base.Variables == record.Accepted.Variables || stored == record.Accepted.Variables {
+		return false, nil
+	}
+	running, err := m.content(ctx, base.Content)
+	sameImage := func(a, b swarm.Service) bool { return a.Task.Image == b.Task.Image }
+	return err == nil && slices.EqualFunc(running.Services, accepted.Services, sameImage), err
 }
 
 func imagesFailedBefore(name swarm.StackName) error {

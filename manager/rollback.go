@@ -9,7 +9,9 @@ import (
 	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/internal/manual"
+	"github.com/gitswarm/gitswarm/manager/internal/migration"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
+	"github.com/gitswarm/gitswarm/manager/internal/variables"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/reconciler"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -44,6 +46,9 @@ func (m *Manager) switchRevision(ctx context.Context, record swarm.StackRecord, 
 	name, approval := record.Name, consent{by: bySwitch, plan: plan, subject: request.Member(record)}
 	if !request.Retry {
 		target, err := m.renewedTarget(ctx, record, request)
+		if err == nil { // the ID of a change stands for its values too, and a commit only for its files
+			target, err = m.withCurrentValues(ctx, record, target, request.Rollout == 0)
+		}
 		if err != nil {
 			return "", fmt.Errorf("roll back %s: %w", name, err)
 		}
@@ -52,24 +57,51 @@ func (m *Manager) switchRevision(ctx context.Context, record swarm.StackRecord, 
 			return target.Revision, m.rollBackTo(ctx, record, target, approval, by)
 		}
 	}
+	migrate, err := m.heldMigrations(ctx, record)
+	if err != nil {
+		return "", fmt.Errorf("retry %s: %w", name, err)
+	}
 	m.allocating.Lock() // else a step between the two would find that it has to wait
 	defer m.allocating.Unlock()
-	retry, change := &store.Operate{Stack: name, Retry: true}, &changelog.Request{RollsBack: !request.Retry}
+	retry, change := &store.Operate{Stack: name, Retry: true, Migrate: migrate}, &changelog.Request{RollsBack: !request.Retry}
 	if err := m.admitAs(ctx, store.Command{By: by, Operate: retry, Change: change}, approval); err != nil {
 		return "", err
 	}
 	return record.Head.Revision, m.skipBackoff(ctx, name)
 }
 
-// rollBackTo admits a rollback. If that restores stored variables, the newest commit is rendered with them.
+// heldMigrations returns the specs that the newest commit has for the services whose migrations a restore holds.
+func (m *Manager) heldMigrations(ctx context.Context, record swarm.StackRecord) (specs map[string]swarm.Digest, _ error) {
+	for name, mark := range record.Restored {
+		if !mark.Held() {
+			continue
+		}
+		stack, err := m.content(ctx, record.Head.Content)
+		if err != nil {
+			return nil, err
+		}
+		if service, exists := stack.Service(name); exists && migration.Defines(stack, name) {
+			if specs == nil {
+				specs = make(map[string]swarm.Digest)
+			}
+			specs[name] = service.Spec
+		}
+	}
+	return specs, nil
+}
+
+// rollBackTo admits a rollback. Its record names the variables that it changes.
 func (m *Manager) rollBackTo(ctx context.Context, record swarm.StackRecord, target swarm.Rendered, approval consent, by string) error {
-	if err := m.admitAs(ctx, store.Command{By: by, Operate: &store.Operate{Stack: record.Name, Rollback: &target, PastBlocked: true}}, approval); err != nil {
-		return err
+	names, err := m.ChangedVariables(ctx, revisions.Base(record), target)
+	if err != nil {
+		return fmt.Errorf("roll back %s: %w", record.Name, err)
 	}
-	if now, _ := m.store.View().Stack(record.Name); now.VariablesPending && !record.VariablesPending {
-		_ = m.watches.Retry(ctx, record.Source) // otherwise the next poll does it
+	change := &changelog.Request{}
+	if len(names) > 0 {
+		change.Summary = fmt.Sprintf("roll back to %s and its %s", target.Revision.Short(), variables.List(names))
 	}
-	return nil
+	rollback := &store.Operate{Stack: record.Name, Rollback: &target, CancelsHeld: m.store.Speaks(swarm.DefaultsLevel)}
+	return m.admitAs(ctx, store.Command{By: by, Operate: rollback, Change: change}, approval)
 }
 
 // skipBackoff ends the wait of a rollout that the environment made fail.

@@ -55,7 +55,11 @@ func (m *Manager) putVariables(ctx context.Context, name swarm.StackName, reques
 		return "", failure.Invalid("this stack is a preview", "name the original stack, and add --preview")
 	}
 	put := store.PutVariables{Stack: name, Preview: request.Preview, Previous: view.Variables(record.Source, name, request.Preview)}
-	current, err := m.variableSet(ctx, put.Previous)
+	previous := put.Previous
+	if len(request.Expose) > 0 && !request.Preview && refuses(record.Problem) && variablesWereTakenBack(record, previous) {
+		previous = record.Head.Variables // the refusal has asked for this
+	}
+	current, err := m.variableSet(ctx, previous)
 	if err != nil {
 		return "", err
 	}
@@ -64,6 +68,9 @@ func (m *Manager) putVariables(ctx context.Context, name swarm.StackName, reques
 		return "", err
 	}
 	next, err := m.nextVariables(ctx, record, current, request, by)
+	if err == nil && request.Revert && next.Summary == "" && variablesWereTakenBack(record, put.Previous) {
+		next.Summary = "discarded the failed change"
+	}
 	if err != nil || next.Summary == "" {
 		return removed, err
 	}
@@ -76,11 +83,7 @@ func (m *Manager) putVariables(ctx context.Context, name swarm.StackName, reques
 		}
 	}
 	if len(next.Values)+len(next.Generate) > 0 || exists && !request.Preview && !record.Removing { // history needs the author even of an empty set
-		data, err := codec.Encode(next)
-		if err != nil {
-			return "", err
-		}
-		if put.Content, err = m.blobs.PutSecret(ctx, data); err != nil {
+		if put.Content, err = m.putVariableSet(ctx, next); err != nil {
 			return "", err
 		}
 	}
@@ -90,6 +93,13 @@ func (m *Manager) putVariables(ctx context.Context, name swarm.StackName, reques
 	return strings.TrimPrefix(removed+"; "+put.Summary, "; "), m.propose(ctx, m.store.Recorded(store.Command{By: by, PutVariables: &put}))
 }
 
+// variablesWereTakenBack reports whether a stack's Head is a change of variables that has failed or was refused, and
+// is no longer stored.
+func variablesWereTakenBack(record swarm.StackRecord, stored swarm.Digest) bool {
+	head, base := record.Head, revisions.Base(record)
+	return head.Revision == base.Revision && head.Content != base.Content && head.Variables != stored && !record.VariablesPending
+}
+
 func (m *Manager) nextVariables(ctx context.Context, record swarm.StackRecord, current variables.Set, request control.VariablesRequest, by string) (variables.Set, error) {
 	switch {
 	case !request.Revert:
@@ -97,10 +107,11 @@ func (m *Manager) nextVariables(ctx context.Context, record swarm.StackRecord, c
 		if record.Name != "" && !record.Removing && !request.Preview && !request.DotEnv {
 			healthy, healthyErr := m.variableSet(ctx, record.Healthy.Variables)
 			base, baseErr := m.variableSet(ctx, revisions.Base(record).Variables)
-			if err := errors.Join(healthyErr, baseErr); err != nil {
+			newest, newestErr := m.variableSet(ctx, record.Head.Variables)
+			if err := errors.Join(healthyErr, baseErr, newestErr); err != nil {
 				return current, err
 			}
-			deployed = []variables.Set{healthy, base}
+			deployed = []variables.Set{healthy, base, newest}
 		}
 		next, err := current.Change(request, deployed, by, m.now())
 		if err != nil {
@@ -194,20 +205,6 @@ func (m *Manager) describeVariables(ctx context.Context, stored store.Variables,
 // isUnused reports whether neither the revision that runs nor the newest commit refers to a variable.
 func isUnused(record swarm.StackRecord, variable string) bool {
 	return !status.Target(record).Uses.MayInclude(variable) && !record.Head.Uses.MayInclude(variable)
-}
-
-// OutdatedVariables returns the variables that a stack's accepted revision uses, and that have been set or
-// removed since it was rendered.
-func (m *Manager) OutdatedVariables(ctx context.Context, name swarm.StackName) ([]string, error) {
-	view := m.store.View()
-	record, _ := view.Stack(name)
-	if record.Preview != nil { // its variables are stored under another name
-		return nil, nil
-	}
-	stored, storedErr := m.variableSet(ctx, view.Variables(record.Source, name, false))
-	accepted, err := m.variableSet(ctx, record.Accepted.Variables)
-	unused := func(variable string) bool { return !record.Accepted.Uses.MayInclude(variable) }
-	return slices.DeleteFunc(stored.Differences(accepted), unused), errors.Join(storedErr, err)
 }
 
 // markVariables marks the current variables as live, and those that a rollback can restore.

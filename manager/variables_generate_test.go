@@ -86,7 +86,7 @@ func TestGeneratedValueOutlastsEveryChangeOfItsStack(t *testing.T) {
 	s.wantPassword("shop", "by-the-user", "var set")
 	s.changeVariables(control.VariablesRequest{Set: map[string]string{"OTHER": "x"}, Replace: true})
 	s.wantPassword("shop", "by-the-user", "var import --replace")
-	s.rollBack("shop")
+	s.rollBackPassword("")
 	s.wantPassword("shop", password, "a rollback")
 	s.changeVariables(control.VariablesRequest{Replace: true})
 	_, err := s.manager.ChangeVariables(t.Context(), "shop", control.VariablesRequest{Remove: []string{"PASSWORD"}}, "ana")

@@ -24,7 +24,9 @@ func (r *renderer) project(ctx context.Context, c *candidate) (project compose.P
 	if c.planned {
 		project.EnvLint = compose.LintCommit
 	}
-	c.head.Variables = r.store.View().Variables(c.origin.Source, name, preview)
+	if c.head.Variables == "" { // a rollback brings its own
+		c.head.Variables = r.store.View().Variables(c.origin.Source, name, preview)
+	}
 	if c.fromSibling {
 		c.head.Variables = r.store.View().Variables(c.record.Source, name, false)
 	}
@@ -108,10 +110,10 @@ func (c *candidate) noteVariableChange(running map[swarm.StackName]string) {
 	}
 	c.head.Author, c.head.Subject, c.head.Committed = old.Head.Author, old.Head.Subject, old.Head.Committed
 
-	// A commit that failed is tried again only for variables that no other revision uses, and one that
-	// an operator rolled back never is.
-	manual := changelog.HeadRolledBackManually(old)
-	if failure := revisions.Failure(old); failure != nil && c.stack != nil && (used || manual || c.head.Content == old.Head.Content) {
+	// A commit that failed is tried again only if someone sets variables that no other revision uses, and one
+	// that an operator rolled back never is.
+	mayRepair := !used && !c.variables.Followed && !changelog.HeadRolledBackManually(old) && c.head.Content != old.Head.Content
+	if failure := revisions.Failure(old); failure != nil && c.stack != nil && !mayRepair {
 		c.problem = failure
 	}
 }
@@ -139,8 +141,9 @@ func (c *candidate) retriesVariables() bool {
 	isNew := c.head.Variables != old.Head.Variables && c.head.Variables != old.Accepted.Variables
 	runs := c.head.Revision == running || c.touch == touchNo && old.Head.Revision == running
 	bypassesProblem := c.problem != nil && c.head.Content == old.Accepted.Content // it would roll out at once
+	setAgain := c.variables.Repeated || c.head.Content != revisions.Base(old).Content && old.Rollout.Phase != swarm.PhasePaused
 	return isNew && runs && !bypassesProblem && slices.ContainsFunc(old.Quarantine, func(q swarm.Quarantined) bool {
-		return q.Content == c.head.Content && (q.IsManual() || c.variables.Repeated)
+		return q.Content == c.head.Content && (q.IsManual() || setAgain)
 	})
 }
 

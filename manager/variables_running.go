@@ -132,38 +132,8 @@ func hasTwoCommits(record swarm.StackRecord) bool {
 // result. It reports whether they make a difference.
 func (a *accepter) deployVariables(ctx context.Context, view *store.View, source swarm.Source, record swarm.StackRecord, absent bool) (used bool, err error) {
 	base := revisions.Base(record)
-	if base.Revision.Branch() == manual.AppliedRef && record.Head.Revision.Branch() != manual.AppliedRef { // a git branch may have that name
-		return false, errors.New("the cluster does not keep applied files; run `gitswarm stack apply` again, or push a fix")
-	}
-	from, err := a.earlierCommit(ctx, source, base.Revision)
-	if err != nil {
-		return false, err
-	}
-	discovered, err := discoverEarlier(from.Tree, search(view, source))
-	if err != nil {
-		return false, err
-	}
-	at := slices.IndexFunc(discovered.Stacks, func(f gitsync.Found) bool { return f.Name == record.Name })
-	if at < 0 {
-		return false, errors.New("that commit does not have the stack")
-	}
-	c, err := a.candidate(ctx, from, discovered.Stacks[at], record)
-	if err != nil {
-		return false, err
-	}
-	c.origin.Source = source.ID
-	p := &proposal{view: view, candidates: []*candidate{c}, rerenders: true}
-	repository, err := a.baseRules(source)
-	if err == nil {
-		p.rules, err = a.customRules(view, repository)
-	}
-	if err == nil {
-		err = a.render(ctx, a.decryptingTree(ctx, source.Environment, from.Tree), p.candidates)
-	}
-	if err == nil {
-		err = a.judge(ctx, p)
-	}
-	switch c.redact(); {
+	c, p, err := a.renderEarlier(ctx, view, source, record, base.Revision, func(*candidate) {})
+	switch {
 	case err != nil:
 		return false, err
 	case c.problem != nil && c.problem.Kind == swarm.ProblemApproval:
@@ -196,6 +166,46 @@ func (a *accepter) deployVariables(ctx context.Context, view *store.View, source
 	return true, a.write(ctx, p, store.Command{AcceptStacks: accept})
 }
 
+// renderEarlier renders and judges a stack from a commit that it has had before. Prepare may change the candidate.
+func (r *renderer) renderEarlier(
+	ctx context.Context, view *store.View, source swarm.Source, record swarm.StackRecord, revision swarm.Revision, prepare func(*candidate),
+) (*candidate, *proposal, error) {
+	if revision.Branch() == manual.AppliedRef && record.Head.Revision.Branch() != manual.AppliedRef { // a git branch may have that name
+		return nil, nil, errors.New("the cluster does not keep applied files; run `gitswarm stack apply` again, or push a fix")
+	}
+	from, err := r.earlierCommit(ctx, source, revision)
+	if err != nil {
+		return nil, nil, err
+	}
+	discovered, err := discoverEarlier(from.Tree, search(view, source))
+	if err != nil {
+		return nil, nil, err
+	}
+	at := slices.IndexFunc(discovered.Stacks, func(f gitsync.Found) bool { return f.Name == record.Name })
+	if at < 0 {
+		return nil, nil, errors.New("that commit does not have the stack")
+	}
+	c, err := r.candidate(ctx, from, discovered.Stacks[at], record)
+	if err != nil {
+		return nil, nil, err
+	}
+	c.origin.Source = source.ID
+	prepare(c)
+	p := &proposal{view: view, candidates: []*candidate{c}, rerenders: true}
+	repository, err := r.baseRules(source)
+	if err == nil {
+		p.rules, err = r.customRules(view, repository)
+	}
+	if err == nil {
+		err = r.render(ctx, r.decryptingTree(ctx, source.Environment, from.Tree), p.candidates)
+	}
+	if err == nil {
+		err = r.judge(ctx, p)
+	}
+	c.redact()
+	return c, p, err
+}
+
 // discoverEarlier finds the stacks of a deployed commit, which may be from before the source had an environment.
 func discoverEarlier(tree *gitsync.Tree, search gitsync.Search) (gitsync.Discovered, error) {
 	discovered, err := gitsync.Discover(tree, search)
@@ -209,14 +219,14 @@ func discoverEarlier(tree *gitsync.Tree, search gitsync.Search) (gitsync.Discove
 }
 
 // earlierCommit returns a commit of a source, and fetches it if it is no longer cached.
-func (a *accepter) earlierCommit(ctx context.Context, source swarm.Source, revision swarm.Revision) (*gitsync.Commit, error) {
-	if commit, err := a.config.Syncer.Commit(source, revision); err == nil {
+func (r *renderer) earlierCommit(ctx context.Context, source swarm.Source, revision swarm.Revision) (*gitsync.Commit, error) {
+	if commit, err := r.config.Syncer.Commit(source, revision); err == nil {
 		return commit, nil
 	}
-	credential, err := sources.Credential(ctx, a.blobs, source.Credential)
+	credential, err := sources.Credential(ctx, r.blobs, source.Credential)
 	if err != nil {
 		return nil, err
 	}
 	source.ID += "-running" // so that the commit is not taken for the source's newest
-	return a.config.Syncer.FetchRevision(ctx, source, credential, revision)
+	return r.config.Syncer.FetchRevision(ctx, source, credential, revision)
 }

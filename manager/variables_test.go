@@ -75,8 +75,7 @@ func TestRollbackRestoresStoredVariables(t *testing.T) {
 	if must(t, err); !live[record.Head.Variables] || !live[record.History[1].To.Variables] {
 		t.Error("garbage collection would delete variables")
 	}
-	_, err = s.manager.Rollback(t.Context(), "shop", "", "ana")
-	must(t, err)
+	s.rollBackPassword("")
 	s.runsWithPassword("first")
 
 	s.pushAndSync(map[string]string{"shop/compose.yaml": web("2", withPassword+"    command: [$LATER]\n")})
@@ -97,8 +96,7 @@ func TestRevertEndsAFailedRollbackOfVariables(t *testing.T) {
 	s.setVariable("PASSWORD", "second")
 	second := s.runsWithPassword("second")
 	s.withAgentPaused(func() { s.crashing = first })
-	_, err := s.manager.Rollback(t.Context(), "shop", "", "ana")
-	must(t, err)
+	s.rollBackPassword("")
 	s.rolloutEnds(second.Rollout.ID+1, swarm.PhaseRolledBack)
 	if got := problems(); len(got) != 1 || got[0].Command != "gitswarm var revert shop" ||
 		!strings.HasPrefix(got[0].Text, "rollback of change (set variable PASSWORD) failed") {
@@ -125,8 +123,7 @@ func TestRollbackRestoresStoredVariablesWhileTheNewestCommitIsBlocked(t *testing
 		s.setVariable("PASSWORD", password)
 		s.runsImageWithPassword("1", password)
 	}
-	_, err = s.manager.Rollback(t.Context(), "shop", "", "ana")
-	must(t, err)
+	s.rollBackPassword("")
 	s.runsImageWithPassword("1", "second")
 	s.until("the newest commit has the restored variables", func(v *store.View) bool {
 		r, _ := v.Stack("shop")
@@ -289,31 +286,38 @@ func passwordRequest(value string) control.VariablesRequest {
 	return control.VariablesRequest{Set: map[string]string{"PASSWORD": value}}
 }
 
-func TestRepeatedVariablesReachTheCommitThatARollbackRestored(t *testing.T) {
+func TestRollbackAsksBeforeItRevivesARemovedPassword(t *testing.T) {
 	const optional = "    environment: {PASSWORD: '${PASSWORD:-removed}', OTHER: $OTHER}\n"
-	for want, request := range map[string]control.VariablesRequest{
-		"second": passwordRequest("second"), "removed": {Remove: []string{"PASSWORD"}},
-	} {
-		t.Run(want, func(t *testing.T) {
-			s := siteWithVariables(t)
-			s.setVariable("OTHER", "value")
-			s.pushWeb("1", optional)
-			good := s.healthy("shop").Accepted.Revision
-			s.pushWeb("2", optional)
-			s.healthy("shop")
-			s.variablesEnd(request, changelog.Succeeded)
-			_, err := s.manager.Rollback(t.Context(), "shop", good, "ana")
-			must(t, err)
-			s.runsImageWithPassword("1", "first")
-			if names, err := s.manager.OutdatedVariables(t.Context(), "shop"); !slices.Equal(names, []string{"PASSWORD"}) {
-				t.Errorf("outdated: %v, %v", names, err)
-			}
-			s.variablesEnd(request, changelog.Succeeded)
-			s.runsImageWithPassword("1", want)
-			s.variablesEnd(control.VariablesRequest{Set: map[string]string{"UNUSED": "value"}}, changelog.Succeeded)
-			s.runsImageWithPassword("1", want)
-		})
-	}
+	s := siteWithVariables(t)
+	s.setVariable("OTHER", "value")
+	s.pushWeb("1", optional)
+	good := s.healthy("shop").Accepted.Revision
+	s.pushWeb("2", optional)
+	s.healthy("shop")
+	remove := control.VariablesRequest{Remove: []string{"PASSWORD"}}
+	s.variablesEnd(remove, changelog.Succeeded)
+	s.rollBackPassword(good)
+	s.runsImageWithPassword("1", "first")
+	s.storesVariable("PASSWORD", "first")
+	s.variablesRendered()
+	s.variablesEnd(remove, changelog.Succeeded)
+	s.runsImageWithPassword("1", "removed")
+}
+
+func TestRetryStoresTheFailedValueAgain(t *testing.T) {
+	s := siteWithVariables(t)
+	s.variablesEnd(passwordRequest("second"), changelog.Succeeded)
+	second := s.spec(s.record("shop"))
+	s.variablesEnd(passwordRequest("first"), changelog.Succeeded)
+	digest, err := s.manager.put(t.Context(), second)
+	must(t, err)
+	s.withAgentPaused(func() { s.crashing = digest })
+	s.variablesEnd(passwordRequest("second"), changelog.RolledBack)
+	s.storesVariable("PASSWORD", "first")
+	s.withAgentPaused(func() { s.crashing = "" })
+	must(t, s.manager.Retry(t.Context(), "shop", "ana"))
+	s.runsWithPassword("second")
+	s.storesVariable("PASSWORD", "second")
 }
 
 func TestRolledBackVariableCanBeSetAgain(t *testing.T) {
@@ -326,8 +330,7 @@ func TestRolledBackVariableCanBeSetAgain(t *testing.T) {
 			block(s)
 			s.variablesEnd(passwordRequest("second"), changelog.Succeeded)
 			second := s.config.Store.View().Tasks("shop")
-			_, err := s.manager.Rollback(t.Context(), "shop", "", "ana")
-			must(t, err)
+			s.rollBackPassword("")
 			s.runsWithPassword("first")
 			s.variablesRendered()
 
@@ -335,9 +338,7 @@ func TestRolledBackVariableCanBeSetAgain(t *testing.T) {
 			s.withAgentPaused(func() { s.crashing = second[live].Spec })
 			s.variablesEnd(passwordRequest("second"), changelog.RolledBack)
 			s.variablesEnd(passwordRequest("second"), changelog.RolledBack)
-			if v := s.variable("PASSWORD"); v.Deployed || !v.Outdated {
-				t.Errorf("the failed value is %+v", v)
-			}
+			s.storesVariable("PASSWORD", "first")
 			s.withAgentPaused(func() { s.crashing = "" })
 			s.variablesEnd(passwordRequest("second"), changelog.Succeeded)
 			s.runsImageWithPassword("1", "second")

@@ -23,6 +23,9 @@ func (s *changes) halt() {
 
 // tendAroundRestore is tend for a replica that a restore concerns. It reports whether it was one.
 func (s *changes) tendAroundRestore(st *replica, g target) bool {
+	if s.markOf(st.service.name).Held() {
+		s.skipSteps(g.def)
+	}
 	switch sv := st.service; {
 	case slices.Contains(s.view.Halted, sv.name):
 		return true

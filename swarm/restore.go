@@ -122,6 +122,8 @@ type Staging struct {
 	SkipPreStart bool       `cbor:"62,keyasint,omitempty" json:",omitempty"` // see RestoreMark
 	Preview      string     `cbor:"63,keyasint,omitempty" json:",omitempty"` // StackRecord.LogKey of the preview that it fills, with which the previous data goes
 
+	Migrations ServiceSet `cbor:"520,keyasint,omitempty" json:",omitempty"` // the clients that have migrations
+
 	Open bool `cbor:"40,keyasint,omitempty" json:",omitempty"` // with Drill: a user runs a command in the staged copy, and no result is recorded
 
 	// Seed is the AsideCopy.ID of the seed of Restore.Backup. A drill prepares it, and a restore copies it.

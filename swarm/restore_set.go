@@ -12,7 +12,18 @@ type RestoreMark struct {
 	Index        uint64    `cbor:"1,keyasint,omitempty"` // Raft index of the switch
 	At           time.Time `cbor:"2,keyasint,omitzero"`
 	SkipPreStart bool      `cbor:"3,keyasint,omitempty"` // nothing runs again, even if an earlier restore asked for it
+
+	Hold MigrationHold `cbor:"520,keyasint,omitzero" json:",omitzero"`
 }
+
+// MigrationHold keeps a service's migrations from running even for a new definition, as after a change of variables.
+type MigrationHold struct {
+	Revision Revision `cbor:"1,keyasint,omitempty"` // the stack's newest commit at the restore; a later one ends the hold
+	Restore  string   `cbor:"2,keyasint,omitempty"` // ID of the restore that began it; the highest one of a set
+}
+
+// Held reports whether the service's migrations are on hold.
+func (m RestoreMark) Held() bool { return m.Hold.Restore != "" }
 
 // ServiceSet is a sorted set of services. It is a string so that records which have one stay comparable.
 type ServiceSet string

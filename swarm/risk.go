@@ -41,6 +41,7 @@ const (
 	RiskSameChange       RiskCode = "same-change"  // the stack changes together with one that has a risk
 
 	RiskDatabaseUpgrade RiskCode = "database-upgrade" // a database stops while its data is converted to another major version
+	RiskRevivedValue    RiskCode = "revived-value"    // a rollback brings back a credential that has been replaced
 )
 
 // Same reports whether two risks differ at most in their text.

@@ -51,6 +51,7 @@ const (
 	Redeploy  Kind = "redeploy" // the same commit with other images or secrets
 	Remove    Kind = "remove"   // by a command; a commit that removes a stack is a Commit
 	Repair    Kind = "repair"   // the reconciler corrects drift
+	Restore   Kind = "restore"  // a volume gets other data
 )
 
 // Outcome is how far a change or one of its parts has come.

@@ -132,7 +132,7 @@ func (p *Part) followVariables(stack Stack) State {
 		return p.followAccepted(stack)
 	case p.Accepted():
 		return p.followAccepted(stack)
-	case stack.Variables != wanted:
+	case stack.Variables != wanted && (stack.Head.Variables != wanted || stack.VariablesPending): // not if a refusal took them back
 		return State{Outcome: Superseded}
 	case stack.Applied != nil:
 		return State{Waiting, Held, "the new variables are not deployed until the stack is applied again or follows git"}

@@ -102,8 +102,8 @@ func noteSkippedMigrations(point *control.PlannedPoint, snap status.Snapshot, ta
 	}
 	content, known := snap.Content(digest) // unlike ContentOf, with the pre_start steps
 	if known && slices.ContainsFunc(content.Services, func(s swarm.Service) bool { return migration.Defines(content, s.Name) }) {
-		point.Notes = append(point.Notes, fmt.Sprintf("the migrations of %[1]s do not run on the restored data, but its next "+
-			"rollout runs them; revert or fix %[2]s, and run `gitswarm rollback %[1]s` if the application needs them meanwhile",
+		point.Notes = append(point.Notes, fmt.Sprintf("the migrations of %[1]s do not run on the restored data until its next commit; "+
+			"revert or fix %[2]s, and run `gitswarm rollback %[1]s` if the application needs them meanwhile",
 			target, point.Change))
 	}
 }

@@ -16,11 +16,20 @@ const maxNamedLosses = 5
 // addRollbackWarnings completes the response to a rollback that has begun, given the stack's record before it.
 func (s *Server) addRollbackWarnings(ctx context.Context, done *Done, before swarm.StackRecord) {
 	record, _ := s.View().Stack(before.Name)
-	done.Warnings = slices.Concat(rollbackWarnings(record), s.outdatedWarnings(ctx, record),
-		s.effectWarnings(ctx, before.Healthy, record))
+	done.Warnings = slices.Concat(rollbackWarnings(record), canceledWarnings(before, record),
+		s.variableWarnings(ctx, before.Healthy, record.Accepted), s.effectWarnings(ctx, before.Healthy, record))
 	for _, warning := range done.Warnings {
 		done.Text += "\nwarning: " + warning
 	}
+}
+
+// canceledWarnings names the held commit that a rollback has canceled.
+func canceledWarnings(before, after swarm.StackRecord) []string {
+	if !before.Held() || after.Problem == nil || after.Problem.Kind != swarm.ProblemQuarantine {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s was held, and is canceled too; to deploy it after all, run `gitswarm retry %s`",
+		after.Head.Revision.Short(), after.Name)}
 }
 
 // effectWarnings compares the revision that served before a rollback with the one that a stack has accepted.

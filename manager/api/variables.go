@@ -141,13 +141,12 @@ func (s *Server) unusedWarnings(ctx context.Context, stack swarm.StackName, requ
 		prose.List(unused, maxNamedVariables), unused[0])}
 }
 
-// outdatedWarnings names the changes of variables that a rollback takes out of the containers.
-func (s *Server) outdatedWarnings(ctx context.Context, record swarm.StackRecord) []string {
-	names, err := s.stacks().OutdatedVariables(ctx, record.Name)
-	if err != nil || len(names) == 0 { // the rollback has begun, so the request has not failed
+// variableWarnings names the variables that go back together with a commit.
+func (s *Server) variableWarnings(ctx context.Context, served, accepted swarm.Rendered) []string {
+	names, err := s.stacks().ChangedVariables(ctx, served, accepted)
+	if err != nil || len(names) == 0 || served.Revision == accepted.Revision { // the rollback has begun, so the request has not failed
 		return nil
 	}
-	return []string{fmt.Sprintf("%s runs with its older values of the variables %s; to give it the stored ones, "+
-		"repeat `gitswarm var set` or `gitswarm var rm` for one of them",
-		record.Accepted.Revision.Short(), prose.List(names, maxNamedVariables))}
+	return []string{fmt.Sprintf("the rollback also restores the earlier values of %s; to change one again, run `gitswarm var set`",
+		prose.List(names, maxNamedVariables))}
 }

@@ -35,5 +35,6 @@ func (s Snapshot) WithoutSource(r swarm.StackRecord) (why, remedy string) {
 // NothingToRetry reports whether the stack's newest revision is deployed and has not failed.
 func NothingToRetry(r swarm.StackRecord) bool {
 	awaitsSource := r.Problem == nil || r.Problem.Kind == swarm.ProblemWaiting
-	return awaitsSource && r.Rollout.Phase == swarm.PhaseHealthy && r.Rollout.To.Key() == r.Accepted.Key()
+	deployed := r.Rollout.Phase == swarm.PhaseHealthy && r.Rollout.To.Key() == r.Accepted.Key()
+	return awaitsSource && deployed && heldMigrationProblems(r) == nil
 }

@@ -59,6 +59,7 @@ func (s Snapshot) problemsOf(r swarm.StackRecord, stack Stack) []Problem {
 
 	crashes := s.crashProblems(r)
 	found = slices.Concat(found, crashes, s.incompleteDataProblems(r), s.missingDirectoryProblems(r), s.migrationProblems(r))
+	found = append(found, heldMigrationProblems(r)...)
 	settled := stack.Sync != Rolling && stack.Sync != Failed && stack.Sync != Paused
 	first := slices.IndexFunc(stack.Services, lacksReplicas)
 	if settled && !s.awaitsFirstRollout(r) && (stack.Runtime == RuntimeDown || stack.Runtime == RuntimeDegraded) && first >= 0 {
@@ -153,6 +154,8 @@ func (s Snapshot) syncProblem(r swarm.StackRecord, stack Stack) (Problem, bool) 
 		next := rollBack(r.Name)
 		if r.Healthy.Content == "" { // it would go back to nothing
 			next = s.logsAction(r, r.Rollout.To.Revision)
+		} else if quarantined(r, r.Healthy) { // it is a rollback that has paused
+			next = retry(r.Name)
 		}
 		text := fmt.Sprintf("%s paused: %s", shortCommit(r.Rollout.To.Revision), r.Rollout.Why)
 		return Problem{Code: codeRolloutPaused, Since: r.Rollout.Over, Text: text, Action: next}, true
@@ -240,9 +243,6 @@ func (s Snapshot) rolledBackProblem(r swarm.StackRecord, stack Stack) Problem {
 		if cause := failureBeforeRollback(r, failure); cause != "" {
 			text = fmt.Sprintf("%s %s after it failed: %s; now running %s", shortCommit(bad), why, cause, runs)
 			next = s.logsAction(r, bad)
-		}
-		if r.Preview == nil && r.Head.Variables != Target(r).Variables {
-			text, next = text+" with its earlier variables", action(viewVariables, "var ls", stack.Name)
 		}
 		return Problem{Code: codeRolledBackManually, Since: r.Rollout.Over, Text: text, Action: next}
 	}

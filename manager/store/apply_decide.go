@@ -43,6 +43,9 @@ func (ch *change) decide(d Decide) error {
 		record.History = slices.DeleteFunc(slices.Clone(record.History), func(e swarm.Ended) bool { return e.ID == d.Evict })
 	}
 	ch.progress(&record, d.Decision)
+	if err := ch.followVariables(&record, d.Variables); err != nil {
+		return err
+	}
 	dropScale(&record, d.EndScale...)
 	noteServiceRenames(&record, d.ServiceRenames)
 	put(ch.txn, tableStacks, record) // Version stays: the reconciler's own changes void nothing

@@ -23,6 +23,9 @@ func (ch *change) operate(o Operate) error {
 	}
 
 	said, err := ch.say(&record, o)
+	if err == nil {
+		err = ch.followVariables(&record, o.Variables)
+	}
 	if err != nil {
 		return fmt.Errorf("stack %q: %w", o.Stack, err)
 	}
@@ -62,9 +65,10 @@ func (ch *change) say(record *swarm.StackRecord, o Operate) (string, error) {
 	case len(o.Restart) > 0:
 		return restart(record, o.Restart), nil
 	case o.Retry:
+		ch.rerunMigrations(record, o.Migrate)
 		return ch.retry(record)
 	case o.Rollback != nil:
-		return ch.rollback(record, *o.Rollback, o.PastBlocked)
+		return ch.rollback(record, o)
 	case o.Accept != nil:
 		return redeploy(record, *o.Accept)
 	case len(o.Promote) > 0:
@@ -164,23 +168,31 @@ func (ch *change) retry(record *swarm.StackRecord) (string, error) {
 
 // rollback accepts earlier content and quarantines what was accepted, so that
 // it does not come back by itself.
-func (ch *change) rollback(record *swarm.StackRecord, to swarm.Rendered, pastBlocked bool) (string, error) {
+func (ch *change) rollback(record *swarm.StackRecord, o Operate) (string, error) {
+	to := *o.Rollback
 	if to.Content == "" {
 		return "", errors.New("roll back: content is required")
 	}
 	from := record.Accepted
 	release(record, to.Content)
 	if from.Content != "" && from.Content != to.Content {
-		quarantine(record, swarm.Quarantined{
-			Content: from.Content, Revision: from.Revision, At: ch.now, Why: swarm.ManualRollback + ch.byWhom(),
-			Manual: ch.recorded,
-		})
+		ch.quarantineManually(record, from)
 	}
 	record.Accepted, record.Removing = to, false
 	if record.Held() && record.Admission != nil {
 		record.Admission = &swarm.Admission{} // it was judged against the revision that is rolled back
 	}
-	ch.rollBackVariables(record, from, to, pastBlocked)
+	switch head := record.Head; {
+	case !o.CancelsHeld:
+		ch.rollBackVariables(record, from, to, o.PastBlocked)
+	case record.Preview != nil:
+	case head.Revision == to.Revision && head.Variables != to.Variables: // nothing but variables is undone
+		record.Head, record.Problem = to, nil
+	case record.Held() && head.Content != "" && head.Content != to.Content && !record.Joint.Waits:
+		// The gate stays, so a retry waits for it again. A move or a removal concerns other stacks too, and goes on.
+		ch.quarantineManually(record, head)
+		record.Problem = nil
+	}
 	readAgain(record)
 	if record.Problem == nil && record.Head.Content != to.Content {
 		record.Problem = &swarm.Problem{
@@ -189,6 +201,12 @@ func (ch *change) rollback(record *swarm.StackRecord, to swarm.Rendered, pastBlo
 		}
 	}
 	return "rolled back to " + to.Revision.Short(), nil
+}
+
+func (ch *change) quarantineManually(record *swarm.StackRecord, left swarm.Rendered) {
+	quarantine(record, swarm.Quarantined{
+		Content: left.Content, Revision: left.Revision, At: ch.now, Why: swarm.ManualRollback + ch.byWhom(), Manual: ch.recorded,
+	})
 }
 
 // redeploy accepts the same commit, resolved anew.

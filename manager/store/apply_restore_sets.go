@@ -110,7 +110,9 @@ func (ch *change) markClients(r swarm.Restore) {
 		if r.Phase == swarm.RestoreResuming {
 			marks := map[string]swarm.RestoreMark{}
 			maps.Copy(marks, record.Restored)
-			marks[id.Name()] = swarm.RestoreMark{Index: ch.index, At: ch.now, SkipPreStart: r.Staging.SkipPreStart}
+			marks[id.Name()] = swarm.RestoreMark{
+				Index: ch.index, At: ch.now, SkipPreStart: r.Staging.SkipPreStart, Hold: ch.migrationHold(record, id, r),
+			}
 			record.Restored = marks
 		}
 		ch.record(record) // voids a decision that does not know of the phase

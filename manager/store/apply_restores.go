@@ -104,8 +104,9 @@ func (ch *change) relocate(id swarm.VolumeID, from, to swarm.NodeID) {
 	}
 }
 
-func (ch *change) restoreEvent(r swarm.Restore) {
-	text, backup := "", "backup "+r.Backup
+// restoredFrom names the data that a restore reads.
+func (ch *change) restoredFrom(r swarm.Restore) string {
+	backup := "backup " + r.Backup
 	if r.Staging.Copy != "" {
 		backup = copies.Describe(r.Staging.Copy)
 	} else if r.Staging.Window != "" {
@@ -119,6 +120,11 @@ func (ch *change) restoreEvent(r swarm.Restore) {
 	if r.Staging.Source != "" {
 		backup += " of " + ch.shown(r.Staging.Source)
 	}
+	return backup
+}
+
+func (ch *change) restoreEvent(r swarm.Restore) {
+	text, backup := "", ch.restoredFrom(r)
 	switch r.Phase {
 	case swarm.RestoreStopping, swarm.RestorePreparing:
 		text = "started restoring from " + backup + ch.byWhom()

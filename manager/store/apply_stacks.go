@@ -127,6 +127,9 @@ func (ch *change) acceptStack(source swarm.SourceID, s AcceptStack, automaticDri
 	if source != "" || s.Applied != nil {
 		ch.noteVariables(&record, s)
 	}
+	if err := ch.followVariables(&record, s.Variables); err != nil {
+		return err
+	}
 	ch.adoptKeyspace(record)
 	ch.record(record)
 	return nil
@@ -164,6 +167,7 @@ func (ch *change) accept(record *swarm.StackRecord, head swarm.Rendered) {
 		return
 	}
 	ch.transfer(record)
+	releaseMigrations(record, head.Revision)
 	record.Head, record.Accepted = head, head
 	record.Problem, record.Removing, record.Reread = nil, false, nil
 	ch.unorphan(ch.view().VolumesOwnedBy(record.Name))

@@ -172,6 +172,8 @@ type AcceptStack struct {
 
 	Generated *PutGenerated `cbor:"530,keyasint,omitempty"` // the values that Head was rendered with, if they are not stored yet
 
+	Variables *FollowVariables `cbor:"520,keyasint,omitempty"` // takes back those that Head was refused with
+
 	Applied *swarm.Applied `cbor:"140,keyasint,omitempty"` // by hand, and by whom; the command's Source is empty then
 	Preview *swarm.Preview `cbor:"160,keyasint,omitempty"` // it is one of a pull request; likewise
 }
@@ -234,6 +236,8 @@ type Decide struct {
 
 	Givers []swarm.Endpoint `cbor:"370,keyasint,omitempty"` // of other stacks, without what Endpoints take over
 
+	Variables *FollowVariables `cbor:"520,keyasint,omitempty" json:",omitempty"` // of a rollout that turns
+
 	HostDirectories hostdir.Update `cbor:"365,keyasint,omitzero" json:",omitzero"`
 }
 
@@ -275,7 +279,16 @@ type Operate struct {
 	// EndApply returns a stack to git after a failed apply. It is the StackRecord.Version that this was decided on.
 	EndApply uint64 `cbor:"393,keyasint,omitempty"`
 
-	// PastBlocked lets Rollback restore stored variables also while the newest commit is blocked.
+	// CancelsHeld marks a Rollback of DefaultsLevel. It cancels a held commit, and changes the stored variables only
+	// as Variables says.
+	CancelsHeld bool `cbor:"520,keyasint,omitempty"`
+
+	Variables *FollowVariables `cbor:"521,keyasint,omitempty"` // accompanies an operation that accepts a revision
+
+	// Migrate accompanies Retry. It has the spec in Head of each service whose held migrations run now.
+	Migrate map[string]swarm.Digest `cbor:"522,keyasint,omitempty"`
+
+	// PastBlocked is only in the log entries of earlier releases; see rollBackVariables.
 	PastBlocked bool `cbor:"11,keyasint,omitempty"`
 }
 

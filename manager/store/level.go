@@ -97,8 +97,6 @@ func (c Command) spares(field string) bool {
 		return true
 	case fieldOf[AcceptStack]("Retry"): // the content then stays quarantined
 		return true
-	case fieldOf[Operate]("PastBlocked"): // the variables then stay as they are
-		return true
 	case fieldOf[swarm.Problem]("Risks"): // the plan is then stored like one of an earlier release
 		return true
 	case fieldOf[swarm.Problem]("Volumes"): // a refused commit then protects only its own stack's volumes

@@ -29,6 +29,15 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.StateBackup]("Nodes"):     swarm.DefaultsLevel,
 		fieldOf[swarm.VolumeReport]("OfWorker"): swarm.DefaultsLevel,
 
+		fieldOf[AcceptStack]("Variables"):    swarm.DefaultsLevel,
+		fieldOf[Decide]("Variables"):         swarm.DefaultsLevel,
+		fieldOf[Operate]("CancelsHeld"):      swarm.DefaultsLevel,
+		fieldOf[Operate]("Migrate"):          swarm.DefaultsLevel,
+		fieldOf[Operate]("Variables"):        swarm.DefaultsLevel,
+		fieldOf[swarm.RestoreMark]("Hold"):   swarm.DefaultsLevel,
+		fieldOf[swarm.Staging]("Migrations"): swarm.DefaultsLevel,
+		"variables.Set.Followed":             swarm.DefaultsLevel,
+
 		fieldOf[Command]("PutCluster"):                  2,
 		fieldOf[Command]("RemoveNode"):                  2,
 		fieldOf[Command]("PutToken"):                    2,

@@ -125,6 +125,7 @@ func proposeAll(t *testing.T, s *Store, now time.Time) {
 	c.Decide.DropNetworks, c.Decide.DropEndpoints, c.Decide.Undisturbed = nil, nil, nil
 	c.Decide.Networks[0].ID, c.Decide.Endpoints[0].Service, c.Decide.Volumes[0].ID = "shop/default", "shop/web", "shop/data"
 	c.Decide.Givers[0].Service = "shop/web"
+	c.Decide.Variables.Previous = s.View().Variables(record.Source, "shop", false)
 	propose(t, s, c)
 }
 

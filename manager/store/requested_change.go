@@ -22,6 +22,8 @@ func (ch *change) requestedChange(before *View, c Command) changelog.Change {
 		return ch.returnChange(c.UpdateJoints.Stacks)
 	case c.PutVariables != nil:
 		return ch.variablesChange(*c.PutVariables)
+	case c.PutRestore != nil:
+		return ch.restoreChange(*c.PutRestore)
 	case c.Operate != nil:
 		return ch.operatorChange(*c.Operate, *c.Change)
 	case c.AcceptStacks != nil && c.AcceptStacks.Source != "":
@@ -119,6 +121,32 @@ func (ch *change) variablesChange(p PutVariables) changelog.Change {
 	return changelog.Change{Kind: changelog.Variables, Summary: p.Summary, Source: record.Source, Parts: []*changelog.Part{part}}
 }
 
+// restoreChange records the switch to restored data, for the stack that mounts it and for those of its clients.
+func (ch *change) restoreChange(r swarm.Restore) (c changelog.Change) {
+	parts := make(map[swarm.StackName]*changelog.Part)
+	for _, id := range swarm.NewServiceSet(append(r.Staging.Clients.List(), r.Service)...).List() {
+		record, exists := ch.view().Stack(id.Stack())
+		if !exists {
+			continue
+		}
+		if parts[record.Name] == nil {
+			parts[record.Name] = &changelog.Part{
+				Stack: record.Name, Key: changelog.KeyOf(record), To: record.Healthy,
+				State: changelog.State{Outcome: changelog.Succeeded}, Ended: ch.now,
+			}
+			c.Kind, c.Source, c.Parts = changelog.Restore, cmp.Or(c.Source, record.Of()), append(c.Parts, parts[record.Name])
+		}
+		parts[record.Name].Services = append(parts[record.Name].Services, id.Name())
+	}
+	c.Summary = "restore volume " + ch.shownPart(r.Volume, r.Slots) + " from " + ch.restoredFrom(r)
+	if r.Staging.Migrations != "" && r.Staging.SkipPreStart {
+		c.Summary += ", without migrations"
+	} else if r.Staging.Migrations != "" {
+		c.Summary += ", and migrate it"
+	}
+	return c
+}
+
 func (ch *change) operatorChange(o Operate, request changelog.Request) changelog.Change {
 	record, _ := ch.view().Stack(o.Stack)
 	part := &changelog.Part{Stack: o.Stack, To: record.Accepted}
@@ -138,6 +166,10 @@ func (ch *change) operatorChange(o Operate, request changelog.Request) changelog
 	case len(o.Restart) > 0:
 		part.Services, part.FirstRollout = o.Restart, record.Rollout.ID+1
 		c.Kind, c.Summary = changelog.Restart, "restart "+strings.Join(o.Restart, ", ")
+		return c
+	case len(o.Migrate) > 0 && record.Accepted.Content == record.Healthy.Content:
+		part.Services, part.FirstRollout = slices.Sorted(maps.Keys(o.Migrate)), record.Rollout.ID+1
+		c.Kind, c.Summary = changelog.Restart, "run the migrations of "+strings.Join(part.Services, ", ")
 		return c
 	case o.Retry && request.RollsBack:
 		c.Kind, c.Summary, part.To = changelog.Rollback, "roll back to "+record.Head.Revision.Short(), record.Head

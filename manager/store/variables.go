@@ -31,6 +31,16 @@ type PutVariables struct {
 	Summary  string          `cbor:"5,keyasint,omitempty"` // for the event; never contains a value
 }
 
+// FollowVariables stores the values of the revision that a stack turns to. It accompanies the command for that turn.
+type FollowVariables struct {
+	Content  swarm.Digest `cbor:"1,keyasint,omitempty"`
+	Previous swarm.Digest `cbor:"2,keyasint,omitempty"` // as in PutVariables
+
+	// Renders has Head rendered with them, because it is another commit. Otherwise Head keeps the values that
+	// have failed, for status and for a retry.
+	Renders bool `cbor:"3,keyasint,omitempty"`
+}
+
 func variablesKey(stack swarm.StackName, preview bool) string {
 	if preview {
 		return string(stack) + "\x00preview"
@@ -69,6 +79,19 @@ func (ch *change) putVariables(p PutVariables) error {
 		ch.record(record)
 	}
 	ch.event(swarm.Event{Kind: "operator", Stack: p.Stack, Text: p.Summary + ch.byWhom()})
+	return nil
+}
+
+// followVariables does nothing if f is nil. The caller stores the record.
+func (ch *change) followVariables(record *swarm.StackRecord, f *FollowVariables) error {
+	if f == nil {
+		return nil
+	}
+	if ch.variables(record.Source, record.Name, false) != f.Previous {
+		return fmt.Errorf("variables of stack %q: %w", record.Name, ErrStale)
+	}
+	ch.writeVariables(Variables{Stack: record.Name, Content: f.Content, Source: record.Source})
+	record.VariablesPending = (record.VariablesPending || f.Renders) && record.Head.Variables != f.Content
 	return nil
 }
 
@@ -119,9 +142,8 @@ func (ch *change) noteVariables(record *swarm.StackRecord, s AcceptStack) {
 	}
 }
 
-// rollBackVariables restores the stored variables if a rollback undoes nothing but changes to them.
-// Otherwise the next commit would bring the newer values back. A rollback to another commit leaves
-// them alone, because the newest commit may need them.
+// rollBackVariables replays a rollback from before DefaultsLevel. That restored the stored variables only if it
+// undid nothing but changes to them.
 func (ch *change) rollBackVariables(record *swarm.StackRecord, from, to swarm.Rendered, pastBlocked bool) {
 	newest := to.Revision == record.Head.Revision
 	instead := pastBlocked && to.Revision == from.Revision && from.Variables == record.Head.Variables // the newest commit is blocked

@@ -104,6 +104,7 @@ func (t *term) describePlan(ctx context.Context, view *store.View, request contr
 	plan := control.PlannedRestore{
 		Restore: job.Restore, Backup: job.from.Backup, Copy: job.from, Newer: list.Where(mayReturn).NewerThan(job.from), Replaces: intactOn(job.Node),
 	}
+	plan.Restore.Staging.Warning = strings.TrimSpace(job.Staging.Warning + "\n" + t.describeMigrations(ctx, job))
 	for _, step := range job.next {
 		plan.Next = append(plan.Next, control.PlannedStep{Slots: step.slots, Backup: step.from.Backup, Copy: step.from, Replaces: intactOn(step.node)})
 	}
@@ -361,7 +362,12 @@ func reload(view *store.View, ref swarm.Restore) swarm.Restore {
 }
 
 func (m *Controller) putRestore(ctx context.Context, next swarm.Restore) error {
-	if _, err := m.propose(ctx, store.Command{By: next.By, PutRestore: &next}); err != nil {
+	command, staging := store.Command{By: next.By, PutRestore: &next}, next.Staging
+	partOfRollout := staging.UpgradeTo != "" || staging.Preview != "" && staging.Seed != ""
+	if next.Phase == swarm.RestoreResuming && !staging.Drill && !partOfRollout && m.Store.Speaks(swarm.DefaultsLevel) {
+		command = m.Store.Recorded(command)
+	}
+	if _, err := m.propose(ctx, command); err != nil {
 		return fmt.Errorf("record restore of volume %s: %w", next.Volume, err)
 	}
 	return nil

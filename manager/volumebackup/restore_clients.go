@@ -40,7 +40,7 @@ func (t *term) addClients(ctx context.Context, job *restoreJob) error {
 	if job.unused {
 		return nil
 	}
-	var clients []swarm.ServiceID
+	var clients, migrations []swarm.ServiceID
 	for record := range view.EachStack() {
 		own := record.Name == job.Service.Stack()
 		stack, err := t.contents(ctx, status.Target(*record).Content)
@@ -52,9 +52,13 @@ func (t *term) addClients(ctx context.Context, job *restoreJob) error {
 		}
 		for _, name := range clientsIn(view, *record, stack, job) {
 			clients = append(clients, swarm.NewServiceID(record.Name, name))
+			if migration.Defines(stack, name) && t.Store.Speaks(swarm.DefaultsLevel) {
+				migrations = append(migrations, swarm.NewServiceID(record.Name, name))
+			}
 		}
 	}
-	job.Staging.Clients = swarm.NewServiceSet(clients...)
+	job.Staging.Clients, job.Staging.Migrations = swarm.NewServiceSet(clients...), swarm.NewServiceSet(migrations...)
+	job.Staging.SkipPreStart = job.Staging.SkipPreStart || continuesHold(view, job)
 	return nil
 }
 

@@ -26,6 +26,13 @@ func (m *Controller) RestoreStack(ctx context.Context, request control.StackRest
 	if err == nil {
 		err = m.runOnLeader(ctx, func(ctx context.Context, t *term) error {
 			p, err := t.planRestoreSet(ctx, t.Store.View(), request, lists)
+			if err == nil && len(p.jobs) > 0 {
+				first := p.jobs[0]
+				first.Staging.Set = first.ID // all services of the stack are its clients
+				if note := t.describeMigrations(ctx, first); note != "" {
+					p.Notes = append(p.Notes, note)
+				}
+			}
 			if err == nil && !request.DryRun {
 				p.ID, err = t.launchSet(ctx, p.jobs, by)
 			}

@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -59,7 +60,10 @@ func TestWorkflowStoredVariablesAreNeverShown(t *testing.T) {
 
 	run(0, values["second"]+"\n", "env set shop DB_PASSWORD"+wait)
 	expect(t, "the environment", environment("shop"), "URL=db://"+values["second"]+"\x00")
-	run(0, "", "rollback shop"+wait)
+	asked := run(6, "", "rollback shop"+wait)
+	expect(t, "the rollback", asked, "variable DB_PASSWORD would get back")
+	run(0, "", regexp.MustCompile(`approve p-[0-9a-f]+`).FindString(asked))
+	run(0, "", "status shop"+wait)
 	run(2, "/"+values["failed"], "env set shop APP_NEEDS"+wait) // the application prints it and exits
 	expect(t, "status", run(0, "", "status"), "(set variable APP_NEEDS) rolled back", "gitswarm var revert shop")
 	run(0, "", "env revert shop"+wait)

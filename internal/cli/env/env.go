@@ -151,8 +151,8 @@ func exposeCommand(a *cli.App) *cobra.Command {
 func revertCommand(a *cli.App) *cobra.Command {
 	return changeCommand(a, &cobra.Command{
 		Use: "revert STACK", Short: "Discard changes that failed or were refused", Args: cobra.ExactArgs(1),
-		Long: "Restore the variables of the stack's last healthy revision. To undo a change that was deployed successfully,\n" +
-			"use `gitswarm rollback`.",
+		Long: "Restore the variables of the stack's last healthy revision, and clear a failed change from the status. To undo\n" +
+			"a change that was deployed successfully, use `gitswarm rollback`.",
 		Example: "  gitswarm var revert shop",
 	}, &control.VariablesRequest{Revert: true}, func([]string) error { return nil })
 }

@@ -25,7 +25,7 @@ func historyCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "history STACK",
 		Short: "Show a stack's deployment history",
-		Long: "List a stack's changes, newest first: commits, changes of variables, rollbacks, restarts and scaling.\n" +
+		Long: "List a stack's changes, newest first: commits, changes of variables, rollbacks, restores, restarts and scaling.\n" +
 			"To return to one whose ROLLBACK column says available, run `gitswarm rollback STACK ID`.\n\n" +
 			"The output of the latest pre_start steps follows the list; -o wide shows it for every rollout.\n\n" +
 			"With --diff, the command shows what each rollout changed since the last healthy rollout before it.\n" +

@@ -77,7 +77,7 @@ type Stacks interface {
 	Variables(ctx context.Context, include func(swarm.StackName, swarm.SourceID) bool) ([]control.Variable, error)
 	Variable(ctx context.Context, stack swarm.StackName, name string, preview bool) (string, error)
 	ExposedVariables(ctx context.Context, stack swarm.StackName) (map[string]string, error)
-	OutdatedVariables(ctx context.Context, stack swarm.StackName) ([]string, error)
+	ChangedVariables(ctx context.Context, from, to swarm.Rendered) ([]string, error)
 	ChangeVariables(ctx context.Context, stack swarm.StackName, request control.VariablesRequest, by string) (control.VariablesResult, error)
 }
 

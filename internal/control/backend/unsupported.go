@@ -69,7 +69,7 @@ func (Unsupported) Variable(context.Context, swarm.StackName, string, bool) (str
 func (Unsupported) ExposedVariables(context.Context, swarm.StackName) (map[string]string, error) {
 	return nil, ErrUnsupported
 }
-func (Unsupported) OutdatedVariables(context.Context, swarm.StackName) ([]string, error) {
+func (Unsupported) ChangedVariables(context.Context, swarm.Rendered, swarm.Rendered) ([]string, error) {
 	return nil, nil
 }
 func (Unsupported) ChangeVariables(context.Context, swarm.StackName, control.VariablesRequest, string) (control.VariablesResult, error) {

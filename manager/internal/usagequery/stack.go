@@ -105,7 +105,7 @@ func changeOf(e control.HistoryEntry) change {
 
 // tookEffect reports whether a change has reached containers, unlike one that was refused or still waits.
 func tookEffect(e control.HistoryEntry) bool {
-	withoutRollout := e.Kind == string(changelog.Scale) || e.Kind == string(changelog.Restart)
+	withoutRollout := slices.Contains([]changelog.Kind{changelog.Scale, changelog.Restart, changelog.Restore}, changelog.Kind(e.Kind))
 	return e.ID != 0 || withoutRollout && e.Outcome == string(changelog.Succeeded)
 }
 

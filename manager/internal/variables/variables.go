@@ -37,6 +37,8 @@ type Set struct {
 
 	Repeated bool `cbor:"5,keyasint,omitempty"` // it has the values of its predecessor, which were not deployed
 
+	Followed bool `cbor:"520,keyasint,omitempty"` // it results from Follow, so nobody has asked for it
+
 	// Generate lists the variables that may be generated although the stack has data, sorted.
 	Generate []string `cbor:"530,keyasint,omitempty"`
 }
@@ -126,8 +128,8 @@ func (s *Set) allowGenerating(request control.VariablesRequest) {
 	}
 }
 
-// Change is Apply for a stack whose containers have the deployed sets, which a rollback or a failure leaves
-// behind the stored one. A request for what is stored already is a change as long as one of them lacks it.
+// Change is Apply for a stack whose revisions have the deployed sets, which differ from the stored one during a
+// rollout and after a failure. A request for what is stored already is a change as long as one of them lacks it.
 func (s Set) Change(request control.VariablesRequest, deployed []Set, by string, now time.Time) (Set, error) {
 	var undeployed []string
 	for _, other := range deployed {
@@ -150,15 +152,45 @@ func (s Set) Change(request control.VariablesRequest, deployed []Set, by string,
 	return next, err
 }
 
+// Follow returns the set with the values of target for the variables that a revision uses, unless they have been set
+// since all of the sets in left. Its Summary is empty if nothing changed.
+func (s Set) Follow(target Set, left []Set, uses func(name string) bool, now time.Time) Set {
+	values := map[string]Value{}
+	maps.Copy(values, s.Values)
+	for _, name := range s.Differences(target) {
+		if !uses(name) || !slices.ContainsFunc(left, func(other Set) bool { return s.agrees(other, name) }) {
+			continue
+		}
+		if value, exists := target.Values[name]; exists {
+			values[name] = value
+		} else {
+			delete(values, name)
+		}
+	}
+	next := s.With(values, "", now)
+	next.Followed = true
+	return next
+}
+
+// Equal reports whether two sets differ at most in who has changed them and when.
+func (s Set) Equal(other Set) bool {
+	return slices.Equal(s.Generate, other.Generate) && maps.EqualFunc(s.Values, other.Values, func(a, b Value) bool {
+		return a.Text == b.Text && a.Exposed == b.Exposed && a.Origin == b.Origin
+	})
+}
+
+// agrees reports whether two sets have the same value for a variable, or none.
+func (s Set) agrees(other Set, name string) bool {
+	ours, weHave := s.Values[name]
+	theirs, theyHave := other.Values[name]
+	return weHave == theyHave && ours.Text == theirs.Text
+}
+
 // Differences returns the variables that only one of two sets has or whose values differ, sorted.
 func (s Set) Differences(other Set) []string {
 	names := slices.AppendSeq(slices.Collect(maps.Keys(s.Values)), maps.Keys(other.Values))
 	slices.Sort(names)
-	return slices.DeleteFunc(slices.Compact(names), func(name string) bool {
-		ours, weHave := s.Values[name]
-		theirs, theyHave := other.Values[name]
-		return weHave == theyHave && ours.Text == theirs.Text
-	})
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return s.agrees(other, name) })
 }
 
 func (s Set) checkLimits() error {
