@@ -15,6 +15,7 @@ func (w *world) check(c *command) {
 	for _, s := range w.cluster.starts() {
 		w.checkWriters(s)
 		w.checkPolicy(s, c)
+		w.checkMigrationHold(s)
 		w.checkAuthors(s.container, s.found)
 	}
 	w.expireWriters()

@@ -2,6 +2,7 @@ package operations
 
 import (
 	"cmp"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -135,7 +136,9 @@ func (w *world) run(in invocation) *command {
 	if c.has("--wait") && c.exit == 0 && !c.is("stop") {
 		w.checkAwaited(c.stack(), c.awaitedServices()...)
 	}
+	previous, variables := w.last, maps.Clone(w.variables[c.stack()])
 	w.last = c
+	w.noteMigrationHold(c)
 	w.noteConfirmation(c)
 	w.expectCopies(c)
 	w.advised = false
@@ -148,6 +151,9 @@ func (w *world) run(in invocation) *command {
 	w.settle()
 	w.noteRequestsOf(c)
 	w.checkEffect(c)
+	w.checkOnlyNamed(c)
+	w.checkRollbackTarget(c, previous)
+	w.forgetFailedVariables(c, variables)
 	if c.is("var set", "var import", "secret set") {
 		w.checkDelivery(c)
 	}
@@ -186,6 +192,14 @@ func (w *world) expand(c *command) (args []string) {
 			word = w.reviewed
 		case word == "REPO":
 			word = string(w.repo)
+		case word == "HEAD":
+			word = w.repo.head()
+		case word == "PARENT":
+			word = w.parents[w.repo.head()]
+		case word == "RELEASE":
+			word = w.previousRelease(args[len(args)-1])
+		case strings.HasPrefix(word, "VOLUME:"):
+			word = w.volumeOf(strings.TrimPrefix(word, "VOLUME:"))
 		case word == "TREE":
 			word = w.checkout()
 		case word == "PLAN":

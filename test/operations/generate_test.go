@@ -193,6 +193,7 @@ func generate(w *world, seed uint64, steps int) {
 	g.chooseSeeds(seed)
 	g.chooseCopies()
 	g.chooseMounts()
+	g.chooseHistory(seed)
 	g.begin()
 	g.makeCopies()
 	g.releaseData()

@@ -78,6 +78,7 @@ type world struct {
 	zones      map[string]string            // the label of each node
 	groups     map[string]string            // the quorum group that each service was last seen in
 	data       data
+	hold       migrationHold
 
 	reviews        map[string]*review // by plan ID
 	secondWriters  []secondWriter
