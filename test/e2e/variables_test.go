@@ -142,7 +142,7 @@ func (w *world) sweepAPIs(values secretValues) {
 			value := cmp.Or(arguments[parameter.Name], "3") // the rollout that changed a value
 			if parameter.In == "path" {
 				path = strings.Replace(path, "{"+parameter.Name+"}", url.PathEscape(value), 1)
-			} else if parameter.Required {
+			} else if parameter.Required || path == "/v1/volumes/copies" && parameter.Name == "volume" {
 				query.Set(parameter.Name, value)
 			}
 		}
