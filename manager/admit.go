@@ -230,6 +230,9 @@ func (p *proposal) rejected(summary string) error {
 		lines = append(lines, "the plan that you approved is out of date: the lines above describe the change as it is now")
 	}
 	err := &rejection{conflict(code, summary+": "+strings.Join(lines, "\n")), p.candidates}
+	if code == control.CodeNotApproved && p.consent.by == bySwitch {
+		err.Approval = p.describe(plan)
+	}
 	if code == control.CodeNotApproved && p.consent.by == byFlag {
 		return &control.PlanError{Plan: plan, Err: err}
 	}

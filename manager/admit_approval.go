@@ -14,6 +14,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/singlewriter"
 	"github.com/gitswarm/gitswarm/internal/util/codec"
 	"github.com/gitswarm/gitswarm/internal/util/errtext"
+	"github.com/gitswarm/gitswarm/internal/util/prose"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -119,6 +120,7 @@ func offer(command func(plan string) string, members ...member) string {
 		all = append(all, approval.Member{Stack: m.stack, Content: m.content, Risks: risksOf(m.problem)})
 	}
 	plan := approval.ID(all...)
+	nameOtherRisks(members)
 	for _, m := range members {
 		if m.problem != nil {
 			m.problem.Plan = plan
@@ -126,6 +128,34 @@ func offer(command func(plan string) string, members ...member) string {
 		}
 	}
 	return plan
+}
+
+// maxNamedStacks limits the other stacks that a request for approval names.
+const maxNamedStacks = 3
+
+// nameOtherRisks tells whoever reads about the risk to one stack's data that the plan has more of those.
+func nameOtherRisks(members []member) {
+	atRisk := slices.DeleteFunc(slices.Clone(members), func(m member) bool { return !slices.ContainsFunc(risksOf(m.problem), endangersData) })
+	if len(atRisk) < 2 {
+		return
+	}
+	var names []string
+	for _, m := range atRisk {
+		names = append(names, string(m.stack))
+	}
+	for i, m := range atRisk {
+		others := prose.List(slices.Concat(names[:i], names[i+1:]), maxNamedStacks)
+		m.problem.Text = "the plan also has risks for " + others + "; " + m.problem.Text
+	}
+}
+
+// describe returns the description of a plan that is not stored. Its problems must have been redacted.
+func (p *proposal) describe(plan string) *approval.PlanDescription {
+	description := &approval.PlanDescription{Plan: plan}
+	for _, c := range p.candidates {
+		description.Add(c.found.Name, c.head, risksOf(c.problem))
+	}
+	return description
 }
 
 func approveCommand(plan string) string { return "`gitswarm approve " + plan + "`" }

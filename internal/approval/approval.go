@@ -1,4 +1,4 @@
-// Package approval identifies and compares plans. A plan is what one approval covers: some stacks, each
+// Package approval identifies, describes and compares plans. A plan is what one approval covers: some stacks, each
 // with its content and its risks. The package neither finds risks nor stores plans.
 package approval
 

@@ -61,7 +61,7 @@ func TestEveryRouteHidesOtherEnvironments(t *testing.T) {
 		if operation == "terminal" {
 			continue // finds its task as exec does, but reports errors inside the WebSocket
 		}
-		request, body := strings.NewReplacer("{stack}", "dns", "{source}", "infra", "{id}", "1", "{", "", "}", "").Replace(pattern), "{}"
+		request, body := strings.NewReplacer("{stack}", "dns", "{source}", "infra", "{id}", "1", "{plan}", "p-both", "{", "", "}", "").Replace(pattern), "{}"
 		if input := inputs[operation]; strings.HasPrefix(input, "?") {
 			query, content, _ := strings.Cut(input, " ")
 			request, body = request+query, cmp.Or(content, body)

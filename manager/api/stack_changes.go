@@ -44,6 +44,7 @@ type (
 )
 
 func (s *Server) stackChangeRoutes(to router) {
+	add(to, reading("describe-plan", "/v1/approvals/{plan}", "Describe every stack and risk of a pending plan"), s.describePlan)
 	add(to, acting("approve", "/v1/approve", "Approve a pending plan"), withChange(s, s.approve))
 	add(to, acting("retry", "/v1/stacks/{stack}/retry", "Retry a failed revision"), withChange(s, s.retry))
 	add(to, acting("rollback", "/v1/stacks/{stack}/rollback", "Roll back to an earlier revision"), withChange(s, s.rollback))

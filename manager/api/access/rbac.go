@@ -34,7 +34,7 @@ func RequirementsFor(operation string) (Requirements, bool) {
 		return Requirements{Role: swarm.UserViewer, Bound: true, Stale: true}, true
 	case "stack-resources":
 		return Requirements{Role: swarm.UserViewer, Bound: true, Stale: true}, true
-	case "wait", "logs", "stats", "stack-usage", "stack-paths", "node-usage", "plan-outage":
+	case "wait", "logs", "stats", "stack-usage", "stack-paths", "node-usage", "plan-outage", "describe-plan":
 		return Requirements{Role: swarm.UserViewer, Bound: true}, true
 	case "list-nodes", "get-node", "get-peers", "list-volumes", "list-networks", "get-network", "check-path", "list-grants", "get-cluster", "list-registries", "list-secrets",
 		"list-routes", "find-route", "list-certificates", "get-root", "list-receivers":

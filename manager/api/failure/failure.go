@@ -10,6 +10,8 @@ import (
 	"net/http"
 
 	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/gitswarm/gitswarm/internal/approval"
 )
 
 // Failure is an API error in RFC 9457 format, with an extension member that suggests a remedy.
@@ -20,6 +22,8 @@ type Failure struct {
 	Remedy string              `json:"remedy,omitempty" doc:"suggested fix"`
 	Code   string              `json:"code,omitempty" doc:"machine-readable code, for cases that the status does not distinguish"`
 	Errors []*huma.ErrorDetail `json:"errors,omitempty"`
+
+	Approval *approval.PlanDescription `json:"approval,omitempty" doc:"present if the request is a rollback or retry that needs approval"`
 }
 
 // New returns an error that the API reports with the given HTTP status.
