@@ -122,6 +122,9 @@ type RestorePlan struct {
 	Replaces string       `json:"replaces,omitempty" doc:"hostname of the node whose intact data would be set aside"`
 
 	Point *PlannedPoint `json:"point,omitempty" doc:"present if the request has at or before, or a recovery window is restored"`
+
+	Warnings    []string    `json:"warnings,omitempty" doc:"other effects of the restore, such as a backup that it cancels"`
+	Description []Statement `json:"description,omitempty" doc:"the whole plan in words, as the CLI and the web UI show it"`
 }
 
 // PlannedCopy is a copy on a node, or a recovery window, that a restore takes in place of a backup.

@@ -3,6 +3,9 @@ package api
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"strings"
+	"time"
 
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/copies"
@@ -112,7 +115,10 @@ func (s *Server) restoreVolume(ctx context.Context, in *struct{ Body volumeResto
 	return answer(status.RestoreOf(s.snapshot(ctx).Snapshot, restore))
 }
 
-func (s *Server) planRestore(ctx context.Context, in *struct{ Body volumeRestoreBody }) (*body[RestorePlan], error) {
+func (s *Server) planRestore(ctx context.Context, in *struct {
+	Zone string `query:"zone" maxLength:"64" doc:"time zone of the description, such as Europe/Berlin; UTC if it is absent or unknown"`
+	Body volumeRestoreBody
+}) (*body[RestorePlan], error) {
 	request, point, err := s.restoreRequestAt(ctx, in.Body)
 	if err != nil {
 		return nil, err
@@ -145,7 +151,26 @@ func (s *Server) planRestore(ctx context.Context, in *struct{ Body volumeRestore
 			view.Newer = append(view.Newer, newerCopy(snap, c))
 		}
 	}
+	view.Warnings = restoreWarnings(snap, plan)
+	zone, err := time.LoadLocation(in.Zone)
+	if err != nil {
+		zone = time.UTC
+	}
+	view.Description = view.Describe("would restore", request.Mask, snap.Now.In(zone))
 	return answer(view)
+}
+
+// restoreWarnings names what a restore does besides replacing the data.
+func restoreWarnings(snap status.Snapshot, plan control.PlannedRestore) (warnings []string) {
+	for _, b := range snap.Backups {
+		if b.Volume == plan.Restore.Volume && b.Ended.IsZero() {
+			warnings = append(warnings, fmt.Sprintf("backup %s is running, and the restore cancels it", b.ID))
+		}
+	}
+	if warning := plan.Restore.Staging.Warning; warning != "" {
+		warnings = append(warnings, strings.Split(warning, "\n")...)
+	}
+	return warnings
 }
 
 // plannedSource returns the API view of what a restore reads: a backup, or else another copy.
