@@ -29,7 +29,7 @@ func TestCanaryShowsCountsAndCanBePromoted(t *testing.T) {
 	v.checkAccessibility("canary")
 	v.waitFor("h1 ~ .actions .main", "Promote")
 	v.do(chromedp.Click(chromedp.CSS(".rollout button")))
-	v.do(chromedp.Click(chromedp.CSS("dialog button.main")))
+	v.confirmOperation()
 	v.waitText("promoted the canary of web")
 	if !slices.Equal(cluster.Operations, []string{"promote shop [web] by ana"}) {
 		t.Errorf("operations = %q, want one promotion", cluster.Operations)

@@ -60,8 +60,8 @@ func (b *balancer) forward(client net.Conn) {
 
 func (b *balancer) host() *lab.Host { return b.cluster.Hosts[b.current.Load()] }
 
-// startManagers starts a cluster of three managers that serve the user API.
-func startManagers(t *testing.T) *lab.Cluster {
+// startCluster starts a cluster whose managers serve the user API. They are its first hosts.
+func startCluster(t *testing.T, managers, workers int) *lab.Cluster {
 	privileges.Require(t, privileges.Containers)
 	ctx, _ := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM) // lives until the process exits
 	l, err := lab.New(ctx, t.Output())
@@ -77,7 +77,7 @@ func startManagers(t *testing.T) *lab.Cluster {
 		})
 	}
 	cleanup(l.Close)
-	c, err := l.NewCluster(3)
+	c, err := l.NewCluster(managers + workers)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -87,7 +87,7 @@ func startManagers(t *testing.T) *lab.Cluster {
 			t.Fatal(err)
 		}
 	}
-	if err := c.Form(3, lab.Typed(t.Context())); err != nil {
+	if err := c.Form(managers, lab.Typed(t.Context())); err != nil {
 		t.Fatal(err)
 	}
 	return c
@@ -97,7 +97,7 @@ func startManagers(t *testing.T) *lab.Cluster {
 // serves the UI. It then powers off the next manager, which leaves the browser's connections
 // half-open.
 func TestSessionSurvivesManagerFailover(t *testing.T) {
-	c := startManagers(t)
+	c := startCluster(t, 3, 0)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

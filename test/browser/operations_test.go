@@ -141,12 +141,12 @@ func (l ledger) testDeadDatabaseNode(t *testing.T) {
 	v.waitText("Compare the ages: writes that are newer than the copy you choose are lost.")
 	v.screenshot("page-recovery")
 	v.click("Fail over: ledger/data")
-	v.acceptLoss()
+	v.acceptLoss("Everything written after")
 	l.awaitRows(t, orders, "1,2")
 	v.awaitText("at the request of ben")
 
 	v.do(chromedp.Click(chromedp.CSS(`[aria-labelledby=backups] tr:first-child button.danger`)))
-	v.acceptLoss()
+	v.acceptLoss("are set aside")
 	l.awaitRows(t, orders, "1")
 	v.click("Events")
 	v.wait(operationTimeout, `document.body.innerText.match(/(back-up|sync|fail-over|restore)-volume volume=ledger.* by ben/g)?.length === 4`)
@@ -164,9 +164,9 @@ func (v *visitor) confirmOperation() {
 }
 
 // acceptLoss confirms a dialog that must name a data loss and must not work until that is accepted.
-func (v *visitor) acceptLoss() {
+func (v *visitor) acceptLoss(loss string) {
 	v.Helper()
-	v.waitText("Everything written after")
+	v.waitFor("dialog .loss", loss)
 	v.do(chromedp.WaitVisible("dialog[open] button.danger:disabled"))
 	v.checkAccessibility("data loss dialog")
 	v.do(chromedp.Click(chromedp.CSS("dialog[open] input")))
@@ -174,7 +174,7 @@ func (v *visitor) acceptLoss() {
 }
 
 func startLedger(t *testing.T) ledger {
-	l := ledger{Cluster: startManagers(t)}
+	l := ledger{Cluster: startCluster(t, 3, 0)}
 	if err := l.PushSoftware(t.Context(), "postgres"); err != nil {
 		t.Fatal(err)
 	}

@@ -246,9 +246,9 @@ func TestApprovePlanAndWatchRollout(t *testing.T) {
 	v.waitText("image becomes wiki:3.0")
 	v.checkAccessibility("changes")
 	v.click("Approve")
-	v.waitText("Containers that the plan replaces or removes will be stopped.")
+	v.waitText("wiki deploys main@9c1b2aa (wiki: move to PostgreSQL 17)")
 	v.checkAccessibility("confirmation dialog")
-	v.do(chromedp.Click(chromedp.CSS("dialog button.main")))
+	v.confirmOperation()
 	v.waitText("Rolling out main@9c1b2aa")
 	v.click("Resources")
 	v.waitText("monitoring, ")
@@ -286,7 +286,7 @@ func TestApprovePlanWithKeyboard(t *testing.T) {
 	v.activateByKeyboard("Review")
 	v.waitText("image becomes wiki:3.0")
 	v.activateByKeyboard("Approve")
-	v.waitText("Containers that the plan replaces or removes will be stopped.")
+	v.waitText("wiki deploys main@9c1b2aa (wiki: move to PostgreSQL 17)")
 	v.activateByKeyboard("Approve")
 	v.waitText("running main@9c1b2aa")
 }
@@ -336,7 +336,7 @@ func TestDrainWarnsBeforeConfirmation(t *testing.T) {
 	if len(cluster.Operations) > 0 {
 		t.Errorf("operations before confirmation = %q, want none", cluster.Operations)
 	}
-	v.do(chromedp.Click(chromedp.CSS("dialog button.danger")))
+	v.confirmOperation()
 	v.waitText("drained")
 }
 

@@ -23,7 +23,7 @@ const releaseFile = `services:
 // TestFailedReleaseOnRealCluster pushes a release that cannot start, because it needs a stack that
 // somebody has stopped. The operator uses only the web UI, and HTTP requests judge each step.
 func TestFailedReleaseOnRealCluster(t *testing.T) {
-	l := ledger{Cluster: startManagers(t)}
+	l := ledger{Cluster: startCluster(t, 3, 0)}
 	address := "http://" + l.Hosts[0].Address
 	release := l.startSite(t)
 	l.awaitResponse(t, address, "first")
@@ -32,7 +32,7 @@ func TestFailedReleaseOnRealCluster(t *testing.T) {
 	v.click("payments")
 	v.do(chromedp.Click(chromedp.CSS("h1 ~ .actions summary")))
 	v.click("Stop")
-	v.do(chromedp.Click(chromedp.CSS("dialog button.danger")))
+	v.confirmOperation()
 	l.awaitResponse(t, address+":9000", "no response")
 
 	v.click("Stacks")
@@ -55,7 +55,7 @@ func TestFailedReleaseOnRealCluster(t *testing.T) {
 
 	v.click("History")
 	v.click("Roll back to this")
-	v.do(chromedp.Click(chromedp.CSS("dialog button.danger")))
+	v.confirmOperation()
 	l.awaitResponse(t, address, "first")
 
 	v.click("Metrics")

@@ -56,8 +56,7 @@ func TestVolumeIsRestoredToBeforeAChangeInItsWindow(t *testing.T) {
 	v.activateByKeyboard("Restore to before this change: c-29")
 	v.waitText("gitswarm volume restore shop/data --before c-29")
 	v.waitText("revert or fix c-29")
-	v.checkAccessibility("the confirmation")
-	v.do(chromedp.Click(chromedp.CSS("dialog input")), chromedp.Click(chromedp.CSS("dialog .main")))
+	v.acceptLoss("are set aside")
 	v.waitText("Restoring to before c-29.")
 	if len(cluster.Operations) != 1 || !strings.Contains(cluster.Operations[0], "from window-") {
 		t.Fatalf("operations = %q, want one restore of a window", cluster.Operations)

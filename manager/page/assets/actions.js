@@ -5,14 +5,15 @@ import { mutate } from "./ask.js";
  * @typedef {object} Action
  * @property {string} name
  * @property {string} command
- * @property {() => Promise<{ text: string }>} send
+ * @property {() => Promise<{ text: string, warnings?: string[] | null }>} send
  * @property {string} [confirm] The question to ask first.
- * @property {() => Promise<Warning[]>} [check] What the confirmation warns about.
+ * @property {() => Promise<import("./dialog.js").Line[]>} [check] What the confirmation warns about.
+ * @property {string} [plan] The plan that it approves, whose description takes the place of the question.
+ * @property {string} [revisionsOf] The stack whose commits and rollouts determine what it does.
  * @property {boolean} [danger]
  * @property {string} [role] Defaults to operator.
  * @property {boolean} [clusterWide] Not for users who are limited to an environment.
  */
-/** @typedef {{ text: string, replicas?: string[] | null }} Warning */
 /** @typedef {(target: string) => Action} Builder */
 
 const segment = encodeURIComponent;
@@ -26,14 +27,13 @@ function split(target) {
 
 /** @type {Builder} */
 export const approve = (plan) => ({
-  name: "Approve", command: `gitswarm approve ${plan}`, danger: true,
-  confirm: "Containers that the plan replaces or removes will be stopped.",
+  name: "Approve", command: `gitswarm approve ${plan}`, danger: true, plan,
   send: () => mutate("POST", "v1/approve", { plan }),
 });
 
 /** @type {Builder} */
 export const retry = (stack) => ({
-  name: "Retry", command: `gitswarm retry ${stack}`,
+  name: "Retry", command: `gitswarm retry ${stack}`, revisionsOf: stack,
   confirm: `The latest revision of ${stack} will be rolled out again. ${pace}`,
   send: () => mutate("POST", `v1/stacks/${segment(stack)}/retry`),
 });
@@ -42,7 +42,7 @@ export const retry = (stack) => ({
 export function promote(target) {
   const { stack, body } = split(target);
   return {
-    name: "Promote", command: `gitswarm canary promote ${target}`,
+    name: "Promote", command: `gitswarm canary promote ${target}`, revisionsOf: stack,
     confirm: `The canary will end, and the rollout of ${stack} will continue. ${pace}`,
     send: () => mutate("POST", `v1/stacks/${segment(stack)}/promote`, body),
   };
@@ -50,7 +50,7 @@ export function promote(target) {
 
 /** @type {(stack: string, to?: string) => Action} */
 export const rollback = (stack, to) => ({
-  name: "Roll back", command: `gitswarm rollback ${stack}${to ? ` ${to}` : ""}`, danger: true,
+  name: "Roll back", command: `gitswarm rollback ${stack}${to ? ` ${to}` : ""}`, danger: true, revisionsOf: stack,
   confirm: `${stack} will be rolled back to ${to ?? "the previous healthy revision"}. ${pace}`,
   send: () => mutate("POST", `v1/stacks/${segment(stack)}/rollback`, { to }),
 });

@@ -37,7 +37,7 @@ function Menu({ stack }) {
   const menu = useRef(/** @type {HTMLDetailsElement | null} */ (null));
   useEffect(() => {
     const controller = new AbortController(), { signal } = controller;
-    const dismiss = () => { if (menu.current && !menu.current.querySelector("dialog")) menu.current.open = false; };
+    const dismiss = () => { if (menu.current && !document.querySelector("dialog")) menu.current.open = false; };
     addEventListener("pointerdown", (event) => event.composedPath().some((item) => item === menu.current) || dismiss(), { signal });
     addEventListener("keydown", (event) => event.key === "Escape" && dismiss(), { signal });
     return () => controller.abort();

@@ -3,10 +3,11 @@
 
 // APIError is a failed request, with a suggested remedy. Status 0 means a network error.
 export class APIError extends Error {
-  /** @param {number} status @param {{ detail?: string, remedy?: string }} problem */
+  /** @param {number} status @param {{ detail?: string, remedy?: string, approval?: API.PlanDescription }} problem */
   constructor(status, problem) {
     super(problem.detail || `request failed with status ${status}`);
     this.status = status;
+    this.approval = problem.approval;
     this.remedy = problem.remedy ?? (status === 404 && !problem.detail ? "the cluster may be older than this UI; run `gitswarm cluster upgrade`" : undefined);
   }
 }

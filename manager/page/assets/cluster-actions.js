@@ -12,10 +12,10 @@ const setAvailability = (node, availability) => mutate("POST", `v1/nodes/${segme
 async function drainWarnings(node) {
   const { mustStop, leftBehind, waits } = await getJSON(`v1/nodes/${segment(node)}`);
   return [
-    { text: "No other node can run these replicas. They will be down until you activate this node:", replicas: mustStop },
-    { text: "These replicas will move without their data, which remains in these directories on this node:", replicas: leftBehind },
-    { text: "These replicas keep running until the rest of their quorum group is healthy:", replicas: waits },
-  ].filter(({ replicas }) => replicas?.length);
+    { text: "No other node can run these replicas. They will be down until you activate this node:", items: mustStop },
+    { text: "These replicas will move without their data, which remains in these directories on this node:", items: leftBehind },
+    { text: "These replicas keep running until the rest of their quorum group is healthy:", items: waits },
+  ].filter(({ items }) => items?.length);
 }
 
 /** @type {Builder} */

@@ -46,8 +46,8 @@ const Jobs = ({ jobs }) => html`
   <${OperatorsOnly} what="Running a job" />`;
 
 const RunNow = ({ job, onStart }) => html`<${Operation} name="Run now" subject=${job.id}
-  plan=${() => ({ text: "The job will run once with the deployed revision. Its schedule does not change.", command: `gitswarm run --detach ${job.id}` })}
-  run=${() => mutate("POST", "v1/runs", { service: job.id }).then(onStart)} />`;
+  plan=${() => ({ lines: [{ text: "The job will run once with the deployed revision. Its schedule does not change." }], command: `gitswarm run --detach ${job.id}` })}
+  run=${() => mutate("POST", "v1/runs", { service: job.id }).then(onStart).then(() => "")} />`;
 
 function Job({ job }) {
   const stack = job.id.split("/")[0];

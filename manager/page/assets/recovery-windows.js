@@ -4,7 +4,8 @@ import { bytes } from "./bytes.js";
 import { formatMoment } from "./time.js";
 import { canOperate } from "./operation.js";
 import { detail, Table, useResource } from "./list-page.js";
-import { Restore, Verify } from "./volume-operations.js";
+import { Restore } from "./restore.js";
+import { Verify } from "./volume-operations.js";
 
 /** @typedef {API.RecoveryWindow & { from: string, until: string }} Period */
 /** @typedef {API.HistoryEntry & { change: string, touched: string }} Change */

@@ -45,6 +45,7 @@ export function VariableEditor({ stack, draft, setDraft }) {
   /** @param {SubmitEvent} event */
   const onSubmit = async (event) => {
     event.preventDefault();
+    if (!edits.length) return; // Enter submits although the button is disabled
     setResult({ text: "Saving…", busy: true });
     try {
       setResult(await mutate("POST", `v1/stacks/${encodeURIComponent(stack)}/variables`, requestOf(draft)));
@@ -89,10 +90,24 @@ function requestOf(draft) {
   };
 }
 
+/** @param {KeyboardEvent & { target: HTMLTextAreaElement }} event */
+function submitOnEnter(event) {
+  if (event.key !== "Enter" || event.shiftKey || event.isComposing) return;
+  event.preventDefault();
+  event.target.form?.requestSubmit();
+}
+
 /**
- * The value is a text area, because a password field would drop the line breaks of a pasted key. Spell checking is
- * off, because browsers may send the text to a service. A change requires a value: the old one is not shown, so an
- * untouched field would erase it unnoticed.
+ * ValueField is a text area, because a password field would drop the line breaks of a pasted key. Enter submits its
+ * form, since a stray line break in a hidden value is never seen again. Spell checking is off, because browsers may
+ * send the text to a service.
+ * @param {Record<string, unknown>} attributes
+ */
+export const ValueField = (attributes) => html`<textarea rows="1" spellcheck=${false} autocapitalize="off" enterkeyhint="done"
+  title="Enter saves. Shift+Enter adds a line." onKeyDown=${submitOnEnter} ...${attributes}></textarea>`;
+
+/**
+ * A change requires a value: the old one is not shown, so an untouched field would erase it unnoticed.
  * @param {{ edit: Edit, edits: Edit[], setEdits: (edits: Edit[]) => void }} props
  */
 function Row({ edit, edits, setEdits }) {
@@ -104,9 +119,8 @@ function Row({ edit, edits, setEdits }) {
   return html`<li class="line" ref=${row}>
     ${kind === "add" ? html`<input aria-label="Name" placeholder="Name" required=${Boolean(value)} maxlength="255"
       spellcheck=${false} autocapitalize="off" value=${name} onInput=${update("name")} />` : html`<code>${name}</code>`}
-    ${kind === "remove" ? html`<span class="bad">will be removed</span>` : html`<textarea aria-label="Value of ${subject}" rows="1"
-      placeholder=${kind === "add" ? "Value" : "New value"} required=${kind === "change"}
-      spellcheck=${false} autocapitalize="off" value=${value} onInput=${update("value")}></textarea>`}
+    ${kind === "remove" ? html`<span class="bad">will be removed</span>` : html`<${ValueField} aria-label="Value of ${subject}"
+      placeholder=${kind === "add" ? "Value" : "New value"} required=${kind === "change"} value=${value} onInput=${update("value")} />`}
     <button type="button" class="plain" aria-label="Discard the change of ${subject}" onClick=${() => setEdits(edits.filter((item) => item !== edit))}>Discard</button>
   </li>`;
 }

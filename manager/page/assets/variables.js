@@ -5,7 +5,7 @@ import { live } from "./live.js";
 import { mutate } from "./ask.js";
 import { canOperate, OperatorsOnly } from "./operation.js";
 import { age, ClusterWideOnly, linkTo, ListPage, refresh, Select, sortedStacks, Table, useResource } from "./list-page.js";
-import { EditButtons, emptyDraft, VariableEditor } from "./variable-editor.js";
+import { EditButtons, emptyDraft, ValueField, VariableEditor } from "./variable-editor.js";
 
 /** @typedef {Record<string, false | ((row: API.Variable) => unknown)>} VariableColumns */
 
@@ -94,8 +94,6 @@ function Secrets() {
     ${canOperate() && html`<${SecretForm} />`}`;
 }
 
-// The value is a text area, because a password field would drop the line breaks of a pasted key.
-// Spell checking is off, because browsers may send the text to a service.
 function SecretForm() {
   const [kind, setKind] = useState(/** @type {API.SecretRequest["kind"]} */ ("secret"));
   const [result, setResult] = useState(/** @type {{ text?: string, problem?: unknown }} */ ({}));
@@ -115,7 +113,7 @@ function SecretForm() {
   return html`
     <form class="line tools" aria-label="Set a ${kind}" autocomplete="off" onSubmit=${onSubmit}>
       <label>Name <input name="key" required maxlength="255" spellcheck=${false} autocapitalize="off" /></label>
-      <label>Value <textarea name="content" rows="1" spellcheck=${false} autocapitalize="off"></textarea></label>
+      <label>Value <${ValueField} name="content" /></label>
       <${Select} label="Kind" value=${kind} options=${["secret", "config"]} onChange=${setKind} />
       <button class="main">Set ${kind}</button>
     </form>

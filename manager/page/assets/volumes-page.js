@@ -9,7 +9,8 @@ import { canOperate, OperatorsOnly } from "./operation.js";
 import { age, byName, detail, Facts, linkTo, Notice, ListPage, Table, useResource } from "./list-page.js";
 import { protectionColumns, statesOf, wordFor } from "./volumes.js";
 import { RecoveryWindows } from "./recovery-windows.js";
-import { BackUp, CancelBackup, CancelRestore, FailOver, Restore, SyncStandby, Undo, Verify } from "./volume-operations.js";
+import { BackUp, CancelBackup, CancelRestore, FailOver, SyncStandby, Verify } from "./volume-operations.js";
+import { Restore } from "./restore.js";
 
 const keyOf = (volume) => `${volume.id} ${volume.node}`;
 const isCurrent = ({ state }) => state !== "old-copy" && state !== "unrecorded";
@@ -117,8 +118,9 @@ function SetAside() {
   return copies?.length > 0 && html`<section aria-labelledby="aside"><h2 id="aside">Set aside for a day</h2>
     <${Table} rows=${copies} keyOf=${(copy) => `${copy.volume} ${copy.node} ${copy.id}`} columns=${{
       Volume: (copy) => html`<a href=${linkTo("volumes", copy.volume)}>${copy.volume}</a>`,
-      Node: (copy) => copy.hostname, Reason: (copy) => copy.reason, Since: (copy) => age(copy.since),
-      Actions: canOperate() && ((copy) => html`<${Undo} copy=${copy} />`),
+      Node: (copy) => copy.hostname, "Data from": (copy) => age(copy.taken), "Set aside": (copy) => age(copy.since),
+      Reason: ({ reason }) => (reason === "deleted" ? "deleted, or given up for another copy" : reason),
+      Actions: canOperate() && (({ volume, id, node }) => html`<${Restore} name="Bring back" subject=${volume} volume=${{ id: volume }} id=${id} node=${node} />`),
     }} />
   </section>`;
 }
