@@ -30,6 +30,8 @@ type (
 	}
 	rollbackBody struct {
 		To string `json:"to,omitempty" maxLength:"255" doc:"a change ID or revision from the history; defaults to the previous healthy revision"`
+
+		DryRun bool `json:"dry_run,omitempty" doc:"return the target and the warnings without changing anything"`
 	}
 	scaleBody struct {
 		Replicas map[string]int `json:"replicas" minProperties:"1" maxProperties:"1000" doc:"replica count by service; applies until a revision changes the service"`
@@ -130,6 +132,9 @@ func (s *Server) newerImagesHint(ctx context.Context, stack swarm.StackName) str
 }
 
 func (s *Server) rollback(ctx context.Context, in *onStack[rollbackBody]) (*body[Done], error) {
+	if in.Body.DryRun {
+		return s.planRollback(ctx, in.Stack, in.Body.To)
+	}
 	var to swarm.Revision
 	before, _ := s.View().Stack(swarm.StackName(in.Stack))
 	done, err := s.applyToStack(ctx, in.Stack, nil, "", func(stack swarm.StackName) error {
@@ -150,6 +155,26 @@ func (s *Server) rollback(ctx context.Context, in *onStack[rollbackBody]) (*body
 	done.Body.Text = fmt.Sprintf("rolling back %s to %s; the newer version of the stack is quarantined", in.Stack, to.Short())
 	s.addRollbackWarnings(ctx, &done.Body, before)
 	return done, nil
+}
+
+// planRollback names the variables that a rollback would take back, and what would stay down.
+func (s *Server) planRollback(ctx context.Context, name, to string) (*body[Done], error) {
+	stack, err := s.stack(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	request, err := s.rollbackRequest(ctx, stack, to)
+	if err != nil {
+		return nil, err
+	}
+	record, _ := s.View().Stack(stack)
+	if record.Accepted, err = s.rollouts().PlanRollback(ctx, stack, request); err != nil {
+		return nil, err
+	}
+	return answer(Done{
+		Text: fmt.Sprintf("%s would deploy %s", name, record.Accepted.Revision.Short()), Revision: string(record.Accepted.Revision),
+		Warnings: slices.Concat(s.restoredValues(ctx, record.Healthy, record.Accepted), s.effectWarnings(ctx, record.Healthy, record)),
+	})
 }
 
 // rollbackWarnings names a pending commit that will end a rollback without anyone acting.

@@ -143,8 +143,16 @@ func (s *Server) unusedWarnings(ctx context.Context, stack swarm.StackName, requ
 
 // variableWarnings names the variables that go back together with a commit.
 func (s *Server) variableWarnings(ctx context.Context, served, accepted swarm.Rendered) []string {
-	names, err := s.stacks().ChangedVariables(ctx, served, accepted)
-	if err != nil || len(names) == 0 || served.Revision == accepted.Revision { // the rollback has begun, so the request has not failed
+	if served.Revision == accepted.Revision {
+		return nil
+	}
+	return s.restoredValues(ctx, served, accepted)
+}
+
+// restoredValues names the variables for which the target of a rollback has other values.
+func (s *Server) restoredValues(ctx context.Context, served, target swarm.Rendered) []string {
+	names, err := s.stacks().ChangedVariables(ctx, served, target)
+	if err != nil || len(names) == 0 { // a warning must not fail a rollback
 		return nil
 	}
 	return []string{fmt.Sprintf("the rollback also restores the earlier values of %s; to change one again, run `gitswarm var set`",

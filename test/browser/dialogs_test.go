@@ -33,6 +33,9 @@ const rowsKeys = `volumes: ["data:/data"]
       backup: {command: [sh, -c, "while test -e /tmp/hold; do sleep 0.2; done; cat /data/rows"], restore: [sh, -c, "cat >/data/rows"]}
       standby: {interval: 1h}`
 
+const destructiveMigration = `
+    pre_start: [{command: [sh, -c, "echo migrated >/data/rows"]}]`
+
 // site is a real cluster of a manager and a worker. All of its stacks start on the worker.
 type site struct{ ledger }
 
@@ -49,8 +52,10 @@ func TestActionsDoWhatTheirDialogsShow(t *testing.T) {
 		{"a rollback is approved in its dialog", s.testRollbackApproval},
 		{"Enter saves a value", s.testEnter},
 		{"a rollback refuses after a new release", s.testOutdatedRollback},
+		{"a rollback names the values that return", s.testRollbackOfValues},
 		{"a restore names the backup that it cancels", s.testRestoreDuringBackup},
 		{"Bring back names the loss by the time of the data", s.testBringBack},
+		{"Restore and Bring back name the migration that runs again", s.testRestoreBeforeMigration},
 	} {
 		if !t.Run(step.name, func(t *testing.T) { v.T = t; step.run(v) }) {
 			return
@@ -59,7 +64,7 @@ func TestActionsDoWhatTheirDialogsShow(t *testing.T) {
 }
 
 func (s site) testApproval(v *visitor) {
-	s.commit(v.T, map[string]string{"blog": s.stack("", ""), "wiki": s.withVolume("latter")})
+	s.commit(v.T, "leave the volumes", map[string]string{"blog": s.stack("", ""), "wiki": s.withVolume("latter")})
 	v.show("stacks/blog/changes", "gitswarm approve p-")
 	v.click("Approve")
 	v.waitFor("dialog", "blog/former")
@@ -75,7 +80,7 @@ func (s site) testApproval(v *visitor) {
 		v.Errorf("the status of blog does not name the other stack:\n%s", status)
 	}
 
-	commit := s.commit(v.T, map[string]string{"blog": s.stack("environment: {A: b}", ""), "docs": ""})
+	commit := s.commit(v.T, "remove docs", map[string]string{"blog": s.stack("environment: {A: b}", ""), "docs": ""})
 	v.wait(stepTimeout, fmt.Sprintf(`/gitswarm approve (?!%s)p-/.test(document.querySelector("main").innerText)`, plan))
 	if now := v.dialogText(); now != shown {
 		v.Errorf("the dialog has changed to:\n%s", now)
@@ -97,7 +102,7 @@ func (s site) testApproval(v *visitor) {
 
 func (s site) testRollbackApproval(v *visitor) {
 	s.write(v.T, "wiki", "newer")
-	v.show("stacks/wiki/history", "Roll back to this")
+	v.showHistory("wiki")
 	v.click("Roll back to this")
 	v.confirmOperation()
 	v.waitFor("dialog h2", "Roll back needs approval")
@@ -121,13 +126,35 @@ func (s site) testEnter(v *visitor) {
 }
 
 func (s site) testOutdatedRollback(v *visitor) {
-	v.show("stacks/mail/history", "Roll back to this")
+	v.showHistory("mail")
 	v.click("Roll back to this")
 	v.waitFor("dialog", "mail will be rolled back")
-	s.awaitCommit(v.T, "mail", s.mail(2))
+	s.awaitCommit(v.T, "release 2", "mail", s.mail(2))
 	v.confirmOperation()
 	v.waitFor("dialog [role=alert]", "mail has had a new commit or rollout")
 	s.awaitShell(v.T, "mail", "echo $RELEASE", "2")
+}
+
+func (s site) testRollbackOfValues(v *visitor) {
+	rollBackTo := func(change string) {
+		v.showHistory("mail")
+		v.wait(stepTimeout, fmt.Sprintf(`(() => {
+			const button = [...document.querySelectorAll(".history li")].findLast((li) => li.innerText.includes(%q))?.querySelector(".act button");
+			button?.click();
+			return Boolean(button);
+		})()`, change))
+	}
+	s.run(v.T, "var", "set", "mail", "PASSWORD=third-secret", "COLOR=blue", "--wait")
+	rollBackTo("release 2") // of the same commit, so its password would return
+	v.waitFor("dialog .warning", "the earlier values of COLOR, PASSWORD")
+	v.confirmOperation()
+	v.waitFor("dialog li", "variable PASSWORD would get back a value")
+	v.click("Cancel")
+
+	rollBackTo("first release")
+	v.waitFor("dialog .warning", "the earlier values of COLOR;")
+	v.confirmOperation()
+	s.awaitShell(v.T, "mail", `echo $RELEASE $COLOR $PASSWORD`, "1 red third-secret")
 }
 
 func (s site) testRestoreDuringBackup(v *visitor) {
@@ -159,7 +186,7 @@ func (s site) testBringBack(v *visitor) {
 	manager, worker := s.Hosts[0], s.Hosts[1]
 	s.run(v.T, "volume", "sync", "ledger/data")
 	s.write(v.T, "ledger", "before the crash")
-	s.run(v.T, "cluster", "set", "--heartbeat", "1s")
+	s.run(v.T, "cluster", "set", "--heartbeat", "2s")
 	if err := worker.Crash(); err != nil {
 		v.Fatal(err)
 	}
@@ -186,6 +213,17 @@ func (s site) testBringBack(v *visitor) {
 	s.awaitRestore(v, "before the crash")
 }
 
+func (s site) testRestoreBeforeMigration(v *visitor) {
+	const warning = "the migrations of ledger/app run on the restored data"
+	s.awaitCommit(v.T, "migrate", "ledger", s.stack(rowsKeys+destructiveMigration, "data"))
+	v.show("volumes/ledger/data", "by root")
+	v.restoreOldestBackup()
+	v.waitFor("dialog .warning", warning)
+	v.show("volumes", "Set aside for a day")
+	v.click("Bring back: ledger/data")
+	v.waitFor("dialog .warning", warning)
+}
+
 func startSite(t *testing.T) site {
 	s := site{ledger{Cluster: startCluster(t, 1, 1)}}
 	repo, url, err := s.NewRepo("stacks")
@@ -198,7 +236,7 @@ func startSite(t *testing.T) site {
 	s.repo = repo
 	s.run(t, "node", "pause", s.Hosts[0].Name)
 	s.run(t, "var", "set", "mail", "PASSWORD=old-secret", "COLOR=red")
-	commit := s.commit(t, map[string]string{
+	commit := s.commit(t, "first release", map[string]string{
 		"blog": s.withVolume("former"), "docs": s.withVolume("former"), "wiki": s.withVolume("former"), "ledger": s.stack(rowsKeys, "data"),
 		"mail": s.mail(1),
 	})
@@ -222,7 +260,7 @@ func (s site) mail(release int) string {
 func (s site) withVolume(name string) string { return s.stack(`volumes: ["`+name+`:/data"]`, name) }
 
 // commit pushes the Compose files of stacks. An empty one removes its stack.
-func (s site) commit(t *testing.T, stacks map[string]string) (commit string) {
+func (s site) commit(t *testing.T, subject string, stacks map[string]string) (commit string) {
 	t.Helper()
 	files := make(map[string]string)
 	for name, content := range stacks {
@@ -230,7 +268,7 @@ func (s site) commit(t *testing.T, stacks map[string]string) (commit string) {
 	}
 	err := s.repo.Write(files)
 	if err == nil {
-		commit, err = s.repo.Push("update")
+		commit, err = s.repo.Push(subject)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -238,9 +276,9 @@ func (s site) commit(t *testing.T, stacks map[string]string) (commit string) {
 	return commit
 }
 
-func (s site) awaitCommit(t *testing.T, stack, content string) {
+func (s site) awaitCommit(t *testing.T, subject, stack, content string) {
 	t.Helper()
-	s.run(t, "status", stack, "--wait", "--revision", s.commit(t, map[string]string{stack: content}), "--timeout", "5m")
+	s.run(t, "status", stack, "--wait", "--revision", s.commit(t, subject, map[string]string{stack: content}), "--timeout", "5m")
 }
 
 func (s site) write(t *testing.T, stack, rows string) {
@@ -272,6 +310,13 @@ func (s site) awaitRestore(v *visitor, rows string) {
 		v.Fatalf("%v:\n%s", err, s.run(v.T, "events"))
 	}
 	s.awaitShell(v.T, "ledger", "cat /data/rows", rows)
+}
+
+// showHistory reloads the page, because a rollback is refused if the live updates are behind.
+func (v *visitor) showHistory(stack string) {
+	v.Helper()
+	v.do(chromedp.Navigate(v.url+"/#/stacks/"+stack+"/history"), chromedp.Reload())
+	v.waitText("Roll back to this")
 }
 
 // restoreOldestBackup opens the dialog for the backup that the test has taken first.

@@ -62,6 +62,7 @@ type Rollouts interface {
 	Expedite(ctx context.Context, stack swarm.StackName, reason, by string) (swarm.Revision, error)
 	Promote(ctx context.Context, stack swarm.StackName, services []string, by string) ([]string, error)
 	RollbackToRollout(ctx context.Context, stack swarm.StackName, rollout uint64, by string) (swarm.Revision, error)
+	PlanRollback(ctx context.Context, stack swarm.StackName, request control.Switch) (swarm.Rendered, error)
 	Rebuild(ctx context.Context, stack swarm.StackName, services []string, pull bool, by string) error
 	// BuildLog writes a build's output. With follow, it returns when the build has ended.
 	BuildLog(ctx context.Context, id string, follow bool, w io.Writer) error

@@ -43,6 +43,9 @@ func (Unsupported) Expedite(context.Context, swarm.StackName, string, string) (s
 func (Unsupported) RollbackToRollout(context.Context, swarm.StackName, uint64, string) (swarm.Revision, error) {
 	return "", ErrUnsupported
 }
+func (Unsupported) PlanRollback(context.Context, swarm.StackName, control.Switch) (swarm.Rendered, error) {
+	return swarm.Rendered{}, ErrUnsupported
+}
 func (Unsupported) Promote(context.Context, swarm.StackName, []string, string) ([]string, error) {
 	return nil, ErrUnsupported
 }

@@ -18,22 +18,26 @@ export const confirmAction = (action, shown) => openDialog(questionOf(action, sh
  */
 function questionOf(action, shown, description) {
   const { name, danger, command, plan } = action;
-  /** @returns {Promise<Result>} */
-  const send = async () => {
+  /** @param {Line[]} read @returns {Promise<Result>} */
+  const send = async (read) => {
     if (shown) await checkRevisions(shown);
     try {
       const { text, warnings } = await action.send();
-      if (!warnings?.length || action.check) return { text }; // a check has shown them
-      // The action may make its own button disappear, so the warnings stay in the dialog.
-      return { text, next: { title: "Started, with warnings", name, propose: () => ({ lines: warnings.map((line) => asWarning({ text: line })) }) } };
+      const lines = warnings?.filter((warning) => !read.some((line) => line.text === warning)).map((warning) => asWarning({ text: warning }));
+      if (!lines?.length) return { text };
+      // The action may make its own button disappear, so new warnings stay in the dialog.
+      return { text, next: { title: "Started, with warnings", name, propose: () => ({ lines }) } };
     } catch (problem) {
       const approval = problem instanceof APIError && problem.approval;
       if (!approval || plan) throw problem; // an outdated plan is never swapped for its successor
       return { text: "Nothing was changed.", next: { ...questionOf(approve(approval.plan), undefined, approval), title: `${name} needs approval` } };
     }
   };
-  const lines = async () => (plan ? linesOf(description ?? await getJSON(`v1/approvals/${encodeURIComponent(plan)}`)) : explain(action));
-  return { title: `${name}?`, name, danger, propose: async () => ({ lines: await lines(), command, send }) };
+  const propose = async () => {
+    const lines = plan ? linesOf(description ?? await getJSON(`v1/approvals/${encodeURIComponent(plan)}`)) : await explain(action);
+    return { lines, command, send: () => send(lines) };
+  };
+  return { title: `${name}?`, name, danger, propose };
 }
 
 /** @type {(line: Line) => Line} */

@@ -19,6 +19,9 @@ import { mutate } from "./ask.js";
 const segment = encodeURIComponent;
 const pace = "Each service's update_config determines how many replicas are replaced at a time.";
 
+/** @param {API.Done} dryRun */
+const warningsOf = ({ warnings }) => warnings?.map((text) => ({ text })) ?? [];
+
 /** @param {string} target STACK or STACK/SERVICE */
 function split(target) {
   const [stack, service] = target.split("/");
@@ -49,11 +52,16 @@ export function promote(target) {
 }
 
 /** @type {(stack: string, to?: string) => Action} */
-export const rollback = (stack, to) => ({
-  name: "Roll back", command: `gitswarm rollback ${stack}${to ? ` ${to}` : ""}`, danger: true, revisionsOf: stack,
-  confirm: `${stack} will be rolled back to ${to ?? "the previous healthy revision"}. ${pace}`,
-  send: () => mutate("POST", `v1/stacks/${segment(stack)}/rollback`, { to }),
-});
+export function rollback(stack, to) {
+  /** @param {boolean} [dryRun] */
+  const send = (dryRun) => mutate("POST", `v1/stacks/${segment(stack)}/rollback`, { to, dry_run: dryRun });
+  return {
+    name: "Roll back", command: `gitswarm rollback ${stack}${to ? ` ${to}` : ""}`, danger: true, revisionsOf: stack,
+    confirm: `${stack} will be rolled back to ${to ?? "the previous healthy revision"}. ${pace}`,
+    check: () => send(true).then(warningsOf),
+    send,
+  };
+}
 
 /** @type {Builder} */
 export function restart(target) {
@@ -80,7 +88,7 @@ export function scale(target, count) {
   return {
     name: "Scale", command: `gitswarm scale ${target}=${count}`, danger: count === 0,
     confirm: `${target} will be scaled to ${count} replicas. Any extra replicas will be stopped.`,
-    check: async () => (await send(true)).warnings?.map((text) => ({ text })) ?? [],
+    check: () => send(true).then(warningsOf),
     send,
   };
 }
