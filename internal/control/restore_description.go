@@ -118,6 +118,8 @@ func (p RestorePlan) describeLoss(now time.Time) string {
 	switch {
 	case p.source() != p.Volume || kind == copies.Found: // the copy's time says nothing about the volume's writes
 		return fmt.Sprintf("the restore replaces any current data of %s, and sets it aside for a day, for `gitswarm volume undo %[1]s`", p.Volume)
+	case p.Replaces != "" && p.Point == nil: // the result names the undo, with the ID of that data
+		return WritesSince(p.Volume, taken, now) + " for a day"
 	case p.Replaces != "":
 		return fmt.Sprintf("%s; `gitswarm volume undo %s` brings them back within a day", WritesSince(p.Volume, taken, now), p.Volume)
 	case kind == copies.Aside && len(p.Newer) == 0:
