@@ -9,6 +9,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/manager/internal/migration"
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -27,11 +28,15 @@ func (s Snapshot) migrationProblems(r swarm.StackRecord) (found []Problem) {
 	var reported []swarm.VolumeID
 	for _, e := range slices.Backward(rolledBackRollouts(r)) {
 		scope := migration.Scope{Stack: r.Name, Scale: r.Scale, Migrations: s.migrationsRun(r, e), Networks: s.Networks}
+		volumes := s.migratedVolumes(scope)
+		if len(volumes) == 0 && errorsPersist(r, e) {
+			volumes = s.dependencyVolumes(r, scope.Migrations)
+		}
 		cause, since := codeRolledBack, e.Over
 		if q, ok := manualRollback(r, e); ok {
 			cause, since = codeRolledBackManually, slices.MaxFunc([]time.Time{since, q.At}, time.Time.Compare)
 		}
-		for _, volume := range s.migratedVolumes(scope) {
+		for _, volume := range volumes {
 			if slices.Contains(reported, volume) || s.restoredSince(volume, since) {
 				continue
 			}
@@ -96,7 +101,27 @@ func manualRollback(r swarm.StackRecord, e swarm.Ended) (swarm.Quarantined, bool
 	return swarm.Quarantined{}, false
 }
 
-// migrationsRun returns the migrations that a rollout has started, whatever became of them.
+// errorsPersist reports whether requests still failed after the rollback of the stack's last rollout, which is e.
+func errorsPersist(r swarm.StackRecord, e swarm.Ended) bool {
+	return r.Rollout.ID == e.ID && slices.ContainsFunc(r.Rollout.Verifications, func(v swarm.Verification) bool { return v.Persists })
+}
+
+// changedNothing reports whether a rollout's pre_start step is known to have left the data as it was: it is the
+// very step that the running revision has completed, or it says so.
+func changedNothing(running *swarm.Stack, e swarm.Ended, step swarm.Service) bool {
+	var results []swarm.PreStartResult
+	for _, result := range e.PreStart {
+		if result.Step == step.Name {
+			results = append(results, result)
+		}
+	}
+	before, _ := running.Service(step.Name)
+	repeated := step.Spec != "" && step.Spec == before.Spec
+	mayHaveChanged := func(result swarm.PreStartResult) bool { return result.Failed || !repeated && !appliedNothing(result) }
+	return len(results) > 0 && !slices.ContainsFunc(results, mayHaveChanged)
+}
+
+// migrationsRun returns the migrations that a rollout has started, unless they changed nothing.
 func (s Snapshot) migrationsRun(r swarm.StackRecord, e swarm.Ended) []swarm.Service {
 	running, _ := s.contentWithSteps(r.Healthy)
 	undone, _ := s.contentWithSteps(e.To)
@@ -107,7 +132,7 @@ func (s Snapshot) migrationsRun(r swarm.StackRecord, e swarm.Ended) []swarm.Serv
 		})
 		_, remains := running.Service(m.Name) // otherwise its tasks are gone, and it may have run
 		jobRan := m.PreStart == nil && (e.Phase == swarm.PhaseHealthy || !remains)
-		return !ended && !started && !jobRan
+		return !ended && !started && !jobRan || changedNothing(running, e, m) && !errorsPersist(r, e)
 	})
 }
 
@@ -120,6 +145,20 @@ func (s Snapshot) migratedVolumes(scope migration.Scope) (volumes []swarm.Volume
 		if r := &s.Stacks[i]; r.Preview == nil {
 			content, _ := s.volumeContent(r.Healthy)
 			volumes = append(volumes, scope.Volumes(r.Name, content)...)
+		}
+	}
+	return slices.DeleteFunc(volumes, func(id swarm.VolumeID) bool { return len(s.recordsOf(id)) == 0 })
+}
+
+// dependencyVolumes returns the volumes of the services that the migrations depend on. Those may be databases of
+// an unknown kind.
+func (s Snapshot) dependencyVolumes(r swarm.StackRecord, migrations []swarm.Service) (volumes []swarm.VolumeID) {
+	content, _ := s.volumeContent(r.Healthy)
+	for _, m := range migrations {
+		owner, _ := content.Service(swarm.DeclaredService(m.Name))
+		for _, dependency := range slices.Concat(m.DependsOn, owner.DependsOn) {
+			other, _ := content.Service(dependency.Service)
+			volumes = append(volumes, ownership.Mounted(r.Name, other.Task)...)
 		}
 	}
 	return slices.DeleteFunc(volumes, func(id swarm.VolumeID) bool { return len(s.recordsOf(id)) == 0 })

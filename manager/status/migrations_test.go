@@ -49,6 +49,16 @@ func rolledBackMigration() Snapshot {
 	return snap
 }
 
+// editServices changes the services of every revision.
+func editServices(s *Snapshot, edit func([]swarm.Service)) {
+	content := s.Content
+	s.Content = func(digest swarm.Digest) (*swarm.Stack, bool) {
+		stack, found := content(digest)
+		edit(stack.Services)
+		return stack, found
+	}
+}
+
 func TestARollbackSaysThatMigratedDataStays(t *testing.T) {
 	const restore, none = "gitswarm volume restore shop/data --before c-7", "it has no backup from before"
 	follow := func(r *swarm.StackRecord, e swarm.Ended) { r.History = slices.Insert(r.History, 0, e) }
@@ -82,6 +92,23 @@ func TestARollbackSaysThatMigratedDataStays(t *testing.T) {
 		"restored":         {func(s *Snapshot, _ *swarm.StackRecord) { s.Restores = restored(atMinute(20), false) }, ""},
 		"no step ran":      {func(_ *Snapshot, r *swarm.StackRecord) { r.History[0].PreStart = nil }, ""},
 		"paused":           {func(_ *Snapshot, r *swarm.StackRecord) { r.History[0].Phase = swarm.PhasePaused }, ""},
+		"nothing was pending": {func(_ *Snapshot, r *swarm.StackRecord) {
+			r.History[0].PreStart[0].Output = "Running migrations:\n  No migrations to apply.\n"
+		}, ""},
+		"the step is unchanged": {func(s *Snapshot, _ *swarm.StackRecord) {
+			editServices(s, func(services []swarm.Service) { services[2].Spec = "step" })
+		}, ""},
+		"errors persist after an unchanged step": {func(s *Snapshot, r *swarm.StackRecord) {
+			editServices(s, func(services []swarm.Service) { services[2].Spec = "step" })
+			r.Rollout.Verifications = []swarm.Verification{{Persists: true}}
+		}, restore},
+		"errors persist with an unknown database": {func(s *Snapshot, r *swarm.StackRecord) {
+			editServices(s, func(services []swarm.Service) {
+				services[0].Backup, services[0].Task.Mounts = nil, []swarm.Mount{{Kind: swarm.MountVolume, Source: "data", Target: "/srv"}}
+				services[1].DependsOn = []swarm.Dependency{{Service: "db"}}
+			})
+			r.Rollout.Verifications = []swarm.Verification{{Persists: true}}
+		}, restore},
 		"fixed": {func(_ *Snapshot, r *swarm.StackRecord) {
 			r.Healthy = rendered("cccc")
 			follow(r, swarm.Ended{ID: 3, To: r.Healthy, Phase: swarm.PhaseHealthy})
