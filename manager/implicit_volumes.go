@@ -103,7 +103,7 @@ func (c *candidate) checkImplicitVolumes() {
 			return
 		case service.Update.Order == swarm.StartFirst || service.Rollback.Order == swarm.StartFirst:
 			c.loaded.Findings = append(c.loaded.Findings, c.warning(service.Name, "deploy.update_config.order", fmt.Sprintf(
-				"the new container takes over the anonymous volume at %s, so the old one stops before the new one starts; %s", mount.Target, remedy)))
+				"once something writes to the anonymous volume at %s, the old container stops before the new one starts; %s", mount.Target, remedy)))
 		}
 	}
 }

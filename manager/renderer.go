@@ -198,10 +198,21 @@ func (r *renderer) storeService(ctx context.Context, c *candidate, service *swar
 		return err
 	}
 	r.dropIdleOptOut(c, service)
+	r.dropAutoOrder(service)
 	service.NeverRebalance = service.NeverRebalance && r.keepsSpread(c)
 	c.setHostAccess(service, r.store.View().Grants())
 	guardForwardAuth(service, c.pins)
 	return r.assignSpec(ctx, c.stack, service, c.pins...)
+}
+
+// dropAutoOrder keeps the former default until all managers know the new one. An older leader would otherwise ask
+// to approve its own reading of the files.
+func (r *renderer) dropAutoOrder(service *swarm.Service) {
+	for _, policy := range []*swarm.RolloutPolicy{&service.Update, &service.Rollback} {
+		if policy.Order == swarm.AutoOrder && !r.store.Speaks(swarm.DefaultsLevel) {
+			policy.Order = swarm.StopFirst
+		}
+	}
 }
 
 // dropIdleOptOut removes verify: false from a stack that has no automatic drills anyway. Earlier

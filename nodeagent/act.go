@@ -221,6 +221,9 @@ func (w *worker) attach(ctx context.Context) error {
 func (w *worker) place(state network.EndpointState) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if w.endpoint.NetNS != state.NetNS && w.seen.Container == converge.Running { // its ports can be checked now
+		poke(w.wake)
+	}
 	w.endpoint = state
 }
 
@@ -312,16 +315,9 @@ func (w *worker) start(ctx context.Context) error {
 	}
 	w.noteFirstStart(first, pid, false)
 	w.observeHostDirectories(ctx)
-	opening := w.portCheck()
-	if len(opening.ports) > 0 {
-		defer w.probes.Go(func() { w.awaitListening(opening) })
-	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.seen.Awaits = ""
-	if w.seen.Unheard == "" || len(opening.ports) == 0 { // else it is revived, and did not listen before either
-		w.seen.Silent, w.seen.Unheard = opening.pendingMessage(), ""
-	}
+	w.seen.Awaits, w.openPorts = "", nil
 	w.seen.Started, w.seen.Again = time.Now(), false
 	if w.seen.Container == converge.Exited { // it was that quick
 		w.seen.Started = w.seen.Ended

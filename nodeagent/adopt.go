@@ -123,6 +123,10 @@ func (w *worker) restore(k kept) {
 	w.seen.Health.Passed = k.Status.State == swarm.TaskHealthy && !k.Status.Unready && k.Status.Reloads == w.seen.Reload
 	w.agent.outbox.report(w.id, k.Status)
 	w.learn(w.agent.keep)
+	w.seen.Closed = k.Status.Closed
+	if k.Status.State == swarm.TaskStarting && w.spec != nil && w.spec.Health == nil {
+		w.seen.Silent = k.Status.Message // until its ports are checked again
+	}
 }
 
 // find makes a worker know its container. One that was never started may be

@@ -295,6 +295,7 @@ func (a *Agent) assign(changes wire.Changes) {
 			w.release(a.held.Index)
 		}
 	}
+	a.recheckPorts(changes.Services)
 }
 
 // give hands a task to its worker, which begins with it.

@@ -25,7 +25,8 @@ type worker struct {
 	probes sync.WaitGroup
 	life   context.Context // of run
 
-	hidden hiddenCheck
+	hidden    hiddenCheck
+	openPorts []swarm.Port // those that checkPorts has stopped waiting for; only run uses it
 
 	observing sync.Mutex // orders the looks at its host directories
 
@@ -83,6 +84,7 @@ func (w *worker) run(ctx context.Context) {
 	for {
 		w.examineNewVolumes(ctx)
 		w.checkHiddenFiles()
+		portsDue := w.checkPorts()
 		verb, status, say := w.decide()
 		if say && verb == converge.Start && status == (swarm.TaskStatus{State: swarm.TaskPrepared}) {
 			w.persist(status)
@@ -122,6 +124,7 @@ func (w *worker) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-retry:
+		case <-portsDue:
 		case <-w.wake:
 		}
 	}

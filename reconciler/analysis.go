@@ -158,10 +158,10 @@ func (s *situation) restartAfterLoss(a *swarm.Analysis, tasks []*task) {
 	a.Lost = lost
 }
 
-// shadowed reports whether a new task gets no connections because it has no health check and the
-// task that it replaces still serves.
+// shadowed reports whether a new task gets no connections because it has no health check, or closed
+// ports, and the task that it replaces still serves.
 func shadowed(sv *service, t *task) bool {
-	return sv.want.Task.Health == nil &&
+	return (sv.want.Task.Health == nil || !t.Status.Closed.None()) &&
 		t.replica.any(func(old *task) bool { return old.Spec != t.Spec && old.holding() && old.healthy() })
 }
 

@@ -30,9 +30,9 @@ func (s *situation) formerWebPortOwner(sv *service) *service {
 	}
 	for _, other := range append([]*service{sv}, s.services...) {
 		continues := func(p swarm.Port) bool {
-			return observation.IsWebPort(p) && (other == sv || slices.ContainsFunc(sv.to.Ports, p.SameAs))
+			return observation.MayServeHTTP(p) && (other == sv || slices.ContainsFunc(sv.to.Ports, p.SameAs))
 		}
-		if other.from != nil && slices.ContainsFunc(other.from.Ports, continues) {
+		if other.from != nil && slices.ContainsFunc(other.from.Ports, continues) && !isDatabase(other.from) {
 			return other
 		}
 	}

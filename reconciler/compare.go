@@ -42,6 +42,11 @@ func effect(service swarm.Service) swarm.Service {
 	if mountsVolume(&service) {
 		service.Update.Order, service.Rollback.Order = "", ""
 	}
+	for _, policy := range []*swarm.RolloutPolicy{&service.Update, &service.Rollback} {
+		if policy.Order == swarm.AutoOrder { // releases up to 0.5.0 stored this instead; it comes with the next commit
+			policy.Order = swarm.StopFirst
+		}
+	}
 	if service.Update.Order == swarm.StartFirst { // releases up to 0.4.0 did not default to this order
 		service.Rollback.Order = ""
 	}

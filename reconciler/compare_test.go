@@ -25,3 +25,9 @@ func TestCompareIgnoresInheritedRollbackOrder(t *testing.T) {
 		t.Errorf("Compare = %q, want no differences", got)
 	}
 }
+
+func TestCompareIgnoresTheNewDefaultOrder(t *testing.T) {
+	if got := Compare(parseStack(t, "web publish=80"), parseStack(t, "web publish=80 default_order")); len(got) != 0 {
+		t.Errorf("Compare = %q, want no differences", got)
+	}
+}

@@ -22,7 +22,9 @@ func (s *changes) create(st *replica, g target, notBefore time.Time) {
 		Status: swarm.TaskStatus{State: swarm.TaskNew, Since: s.now},
 	}
 	t.ID = s.newID(st)
-	_, t.ExclusiveLineage = g.def.WritesImplicitVolumeAlone()
+	if _, alone := g.def.WritesImplicitVolumeAlone(); alone {
+		t.ExclusiveLineage = s.order(st, g) != swarm.StartFirst
+	}
 	t.Revision, t.Rollout = s.origin(st, g)
 	holder, why := s.noRoomBeside(st, g)
 	if t.NoRoom = why; why != "" {

@@ -16,7 +16,7 @@ func Interrupted(view View) (services []string) {
 	view.Record.Rollout = swarm.Rollout{From: view.Record.Healthy, To: view.Record.Accepted, Phase: swarm.PhaseWaiting}
 	s := newStep(view, time.Time{})
 	for _, sv := range s.services {
-		if sv.want != nil && !sv.ends && sv.want.OrderOf(sv.policy()) != swarm.StartFirst && s.replacesAllAtOnce(sv) {
+		if sv.want != nil && !sv.ends && s.order(&replica{service: sv}, sv.goal()) != swarm.StartFirst && s.replacesAllAtOnce(sv) {
 			services = append(services, sv.name)
 		}
 	}

@@ -100,6 +100,9 @@ func (s *judgement) tolerated(st *replica) *failure {
 		}
 		return &failure{replica: st, at: first.Status.Since, why: why}
 	}
+	if f := s.portFailure(st); f != nil {
+		return f
+	}
 	return s.overtime(st)
 }
 

@@ -119,6 +119,8 @@ func set(t *testing.T, service *swarm.Service, key, value string) error {
 		service.Routes = []swarm.Route{{Name: service.Name, Port: uint16(atoi(t, value)), TLS: true}}
 	case "publish":
 		service.Ports = []swarm.Port{{Published: 8080, Target: uint16(atoi(t, value))}}
+	case "default_order":
+		service.Update.Order, service.Rollback.Order = swarm.AutoOrder, swarm.AutoOrder
 	case "checked":
 		service.Task.Health = healthcheck
 	case "rollback_on_errors":

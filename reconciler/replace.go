@@ -164,21 +164,6 @@ func (s *judgement) replaces(st *replica, t, keeper *task, first bool) bool {
 	return proven
 }
 
-// order is what the target's content says. On the way back, stop-first holds if
-// either content asks for it: the one that goes may share its data with the other.
-func (s *comparison) order(st *replica, g target) swarm.Order {
-	if st.service.inQuorum || exclusive(g.def) { // two containers would claim one identity, or write the same files
-		return swarm.StopFirst
-	}
-	if !st.service.back {
-		return g.def.OrderOf(g.def.Update)
-	}
-	if to := st.service.to; to != nil && to.OrderOf(to.Rollback) == swarm.StopFirst {
-		return swarm.StopFirst
-	}
-	return g.def.OrderOf(g.def.Rollback)
-}
-
 // ready reports whether the task could run at once.
 func (s *situation) ready(t *task) bool {
 	return t.Status.State >= swarm.TaskPrepared && !s.now.Before(t.NotBefore) || t.Desired >= swarm.DesiredRun

@@ -59,7 +59,8 @@ func (s *judgement) proven(sv *service, t *task) (bool, time.Time) {
 		until = until.Add(sv.policy().Monitor)
 	}
 	s.ask(until)
-	held := s.awaitsResponses(sv) || a != nil && (a.Weight > 0 || s.inconclusive(sv, a, until))
+	keepsOld := !closedPorts(sv, t).None() && s.hasOldVersion(sv) // otherwise, the port may open once dependents run
+	held := keepsOld || s.awaitsResponses(sv) || a != nil && (a.Weight > 0 || s.inconclusive(sv, a, until))
 	return !held && !s.now.Before(until), until
 }
 
@@ -67,7 +68,7 @@ func (s *judgement) proven(sv *service, t *task) (bool, time.Time) {
 // room beside it, and reports whether that is over.
 func (s *step) cleared() bool {
 	if s.settled() {
-		if len(s.unverified) > 0 {
+		if len(s.unverified) > 0 || s.portWait() != "" || s.awaitsPortReports() {
 			s.touch() // at least its routes are in effect
 			return false
 		}

@@ -157,7 +157,8 @@ func (s *judgement) recovered() bool {
 func (s *judgement) replicaRecovered(st *replica) bool {
 	sv, goal := st.service, st.service.goal()
 	if keeper := s.keeper(st, goal); keeper != nil {
-		return !sv.ends && keeper.healthy() && keeper.Status.Incomplete == "" && s.passedMonitor(sv, keeper)
+		serves := keeper.healthy() && keeper.Status.Incomplete == "" && closedPorts(sv, keeper).None()
+		return !sv.ends && serves && s.passedMonitor(sv, keeper)
 	}
 	attempted := st.any(func(t *task) bool { return s.same(t, goal) })
 	return s.satisfied(st, goal) || s.defersReplacement(st) || !attempted && !s.continuesStartup(st)

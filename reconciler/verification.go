@@ -13,7 +13,7 @@ import (
 )
 
 // A verification compares what a service's routes respond with what they responded before the rollout. Every
-// service with routes or a web port has one, because a change to its database or backend can break it too. This file decides
+// service with routes or a published port has one, because a change to its database or backend can break it too. This file decides
 // what is observed and what the rollout does about it; regression.go judges the observations.
 
 const (
@@ -48,7 +48,10 @@ func (s *situation) needsVerification(sv *service) bool {
 		return true
 	}
 	// Under `gitswarm up`, a developer wants to see the error page on a port, as under Compose.
-	return !s.view.Record.Applied.Local() && (slices.ContainsFunc(sv.to.Ports, observation.IsWebPort) || s.formerWebPortOwner(sv) != nil)
+	if s.view.Record.Applied.Local() || isDatabase(sv.to) {
+		return false
+	}
+	return slices.ContainsFunc(sv.to.Ports, observation.MayServeHTTP) || s.formerWebPortOwner(sv) != nil
 }
 
 // isRouted reports whether a version of a service gets requests from the proxies. A giver does until the handover.
@@ -211,10 +214,10 @@ func (s *step) verifyService(sv *service, v *swarm.Verification, d deployment) {
 }
 
 // wasCompared reports whether the service's analysis has judged all that the rollout changes. Unlike a comparison
-// with the past, it cannot mistake an outage for a bad release.
+// with the past, it cannot mistake an outage for a bad release. But it misses a migration that breaks both versions.
 func (s *situation) wasCompared(sv *service) bool {
 	a := s.analysis(sv)
-	return a != nil && s.traffic(a).New.Requests >= comparedRequests && !changesRoutes(sv) &&
+	return a != nil && s.traffic(a).New.Requests >= comparedRequests && !changesRoutes(sv) && len(s.migrations()) == 0 &&
 		!slices.ContainsFunc(s.services, func(other *service) bool { return other != sv && affectsResponses(other) })
 }
 
@@ -275,21 +278,30 @@ func (s *situation) failedVerification(sv *service) *failure {
 func (s *step) blameEnvironment() {
 	r := &s.rollout
 	cured := func(v swarm.Verification) bool { return v.Failure != "" && !v.Persists }
-	switch {
+	switch migrations := s.migrations(); {
 	case !slices.ContainsFunc(r.Verifications, persists) || slices.ContainsFunc(r.Verifications, cured):
-	case s.migrated():
-		r.Why += "; the errors continue after the rollback, which did not undo the migration"
+	case len(migrations) > 0:
+		r.Why += "; the errors continue after the rollback, which did not undo the migration " + joinTruncated(migrations)
 	default:
 		r.Again = s.now.Add(environmentWait)
 		r.Why += "; the errors continue after the rollback, so the cause is elsewhere and the commit is not quarantined"
 	}
 }
 
-// migrated reports whether the rollout has run a pre_start step, or changed a service that others await.
-func (s *situation) migrated() bool {
-	target := s.content(s.rollout.To)
-	changedJob := func(sv *service) bool { return target != nil && sv.changed() && target.Awaits(sv.name) }
-	return len(s.rollout.PreStart) > 0 || slices.ContainsFunc(s.services, changedJob)
+// migrations names the pre_start steps that the rollout has run, and the services that it changes and others await.
+func (s *situation) migrations() (names []string) {
+	for _, result := range s.rollout.PreStart {
+		names = append(names, result.Step)
+	}
+	if target := s.content(s.rollout.To); target != nil {
+		for _, sv := range s.services {
+			if sv.changed() && target.Awaits(sv.name) {
+				names = append(names, sv.name)
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 func persists(v swarm.Verification) bool { return v.Persists }

@@ -136,14 +136,20 @@ func TestReleaseIsComparedWithTheServiceBeforeIt(t *testing.T) {
 		"a new port":           {from: "web", to: "web publish=80 env=bad", root: fails(500, forever), seconds: 30, why: "if that is intended"},
 		"a published port":     {from: "web publish=80", to: "web publish=80 env=bad", root: fails(500, forever), seconds: 30, why: "before the change"},
 		"a renamed port owner": {from: "web publish=80", to: "app publish=80 env=bad", root: fails(500, forever), seconds: 30, why: "before the change"},
-		"a port without HTTP":  {from: "web publish=80", to: "web publish=80 env=bad", root: always(502), want: swarm.PhaseHealthy, seconds: 5},
-		"it was slow before":   {root: func(bad time.Duration) int { return 500 + 4*number(bad < 0) }, seconds: 30, why: "against a slow response"},
-		"it stays slow":        {root: always(504), want: swarm.PhaseHealthy, seconds: 30},
-		"it failed before":     {root: always(500), visit: always(500), want: swarm.PhaseHealthy, seconds: 30, why: "still fail"},
-		"opted out":            {to: web + "env=bad rollback_on_errors=false", root: fails(500, forever), want: swarm.PhaseHealthy, seconds: 5},
-		"continue":             {to: web + "env=bad on_failure=continue", root: fails(500, forever), want: swarm.PhaseHealthy, seconds: 30, why: "tolerated"},
-		"old replicas stay":    {from: web + "replicas=3", to: web + "replicas=3 env=bad", root: fails(500, forever), seconds: 30, why: "on the old version"},
-		"start-first":          {to: web + "env=bad order=start-first", root: fails(500, forever), seconds: 30, why: "on the old version"},
+		"an unusual port":      {from: "web publish=2368", to: "web publish=2368 env=bad", root: fails(500, forever), seconds: 30, why: "before the change"},
+		"a database's port":    {from: "web publish=6379", to: "web publish=6379 env=bad", root: fails(500, forever), want: swarm.PhaseHealthy, seconds: 5},
+		"a database's image": {
+			from: "web image=redis:7 publish=7000", to: "web image=redis:7 publish=7000 env=bad",
+			root: fails(500, forever), want: swarm.PhaseHealthy, seconds: 5,
+		},
+		"a port without HTTP": {from: "web publish=80", to: "web publish=80 env=bad", root: always(502), want: swarm.PhaseHealthy, seconds: 5},
+		"it was slow before":  {root: func(bad time.Duration) int { return 500 + 4*number(bad < 0) }, seconds: 30, why: "against a slow response"},
+		"it stays slow":       {root: always(504), want: swarm.PhaseHealthy, seconds: 30},
+		"it failed before":    {root: always(500), visit: always(500), want: swarm.PhaseHealthy, seconds: 30, why: "still fail"},
+		"opted out":           {to: web + "env=bad rollback_on_errors=false", root: fails(500, forever), want: swarm.PhaseHealthy, seconds: 5},
+		"continue":            {to: web + "env=bad on_failure=continue", root: fails(500, forever), want: swarm.PhaseHealthy, seconds: 30, why: "tolerated"},
+		"old replicas stay":   {from: web + "replicas=3", to: web + "replicas=3 env=bad", root: fails(500, forever), seconds: 30, why: "on the old version"},
+		"start-first":         {to: web + "env=bad order=start-first", root: fails(500, forever), seconds: 30, why: "on the old version"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newSite()
@@ -214,6 +220,25 @@ func TestErrorsThatOutlastTheRollbackOfAMigrationQuarantineItsCommit(t *testing.
 				t.Errorf("the migration ran again:\n%s", &s.out)
 			}
 		})
+	}
+}
+
+func TestMigrationThatBreaksBothVersionsFailsItsCommit(t *testing.T) {
+	const web = "web port=80 replicas=2 checked order=start-first "
+	s := newSite()
+	s.deploy(t, web, time.Hour)
+	s.visit = func(time.Duration) int { return 200 + 300*number(len(s.record.Rollout.PreStart) > 0) }
+	watch := s.check
+	s.check = func(c *cluster, d swarm.Decision) {
+		watch(c, d)
+		for _, a := range c.record.Rollout.Analyses {
+			alike := swarm.RequestCounts{Requests: 50, Failed: 16}
+			c.traffic = map[string]swarm.TrafficReport{"web": {Analysis: a.ID, Traffic: swarm.Traffic{New: alike, Old: alike, Expected: 16 * swarm.ShareScale}}}
+		}
+	}
+	r := s.deploy(t, web+"env=2 pre_start=migrate:1", time.Hour)
+	if r.Phase != swarm.PhaseRolledBack || !strings.Contains(r.Why, "did not undo the migration web.pre_start[0]") || len(s.record.Quarantine) == 0 {
+		t.Errorf("want a rollback with quarantine:\n%s", &s.out)
 	}
 }
 

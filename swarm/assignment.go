@@ -93,6 +93,9 @@ type Startup struct {
 	Required []string `cbor:"440,keyasint,omitempty" json:",omitempty"`
 	// Protected is set if the service has file backups or a standby copy. The node then reports StrayData.
 	Protected bool `cbor:"5,keyasint,omitempty" json:",omitempty"`
+	// OptionalPorts is set if the container need not listen on its ports: a sidecar may serve them, or the service
+	// has turned rollback_on_errors off.
+	OptionalPorts bool `cbor:"500,keyasint,omitempty" json:",omitempty"`
 }
 
 // AssignedNetwork is a network that a node must have.

@@ -214,8 +214,8 @@ func (s Stack) WithoutImplicitVolumes() Stack {
 	return s
 }
 
-// WritesImplicitVolumeAlone reports whether a replica's new container must wait for the old one to stop,
-// because it takes over an implicit volume, and returns that volume.
+// WritesImplicitVolumeAlone reports whether a replica's new container takes over an implicit volume, and returns
+// that volume. Once it holds data, the new container must wait for the old one to stop.
 func (s *Service) WritesImplicitVolumeAlone() (Mount, bool) {
 	if implicit := s.Task.ImplicitVolumes(); len(implicit) > 0 && !s.Overlap {
 		return implicit[0], true

@@ -34,17 +34,15 @@ func TestImageVolumeIsAnonymousUnlessSomethingStoresIt(t *testing.T) {
 	}
 }
 
-func TestAnonymousDataIsUpdatedStopFirst(t *testing.T) {
-	startFirst := swarm.RolloutPolicy{Order: swarm.StartFirst}
-	for dir, want := range map[string]swarm.Order{
-		"/data": swarm.StopFirst, "/tmp": swarm.StartFirst, "/var/cache/nginx": swarm.StartFirst, "/app/node_modules": swarm.StartFirst,
-	} {
+func TestOnlyAnonymousVolumesForDataHaveOneWriter(t *testing.T) {
+	for dir, want := range map[string]bool{"/data": true, "/tmp": false, "/var/cache/nginx": false, "/app/node_modules": false} {
 		stack := swarm.Stack{Services: []swarm.Service{{Replicas: 3, Image: swarm.ImageFacts{Volumes: []string{dir}}}}}
 		service := stack.WithImplicitVolumes().Services[0]
-		if got := service.OrderOf(startFirst); got != want {
-			t.Errorf("%s: order is %s, want %s", dir, got, want)
+		if _, alone := service.WritesImplicitVolumeAlone(); alone != want {
+			t.Errorf("%s: alone = %t, want %t", dir, alone, want)
 		}
-		if service.Overlap = true; service.OrderOf(startFirst) != swarm.StartFirst {
+		service.Overlap = true
+		if _, alone := service.WritesImplicitVolumeAlone(); alone {
 			t.Errorf("%s: overlap has no effect", dir)
 		}
 	}

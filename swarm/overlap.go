@@ -9,18 +9,37 @@ import (
 // Two containers of one replica that write the same files can corrupt them: a database keeps
 // working from its cached state while another instance modifies its data directory.
 
-// OrderOf returns the update order to use for the service. This is normally the order in the
-// policy. A single-replica service that writes local data is always updated stop-first, because its
+// OrderOf returns the update order to use for the service, which is never AutoOrder. This is normally the order in
+// the policy. A single-replica service that writes local data is always updated stop-first, because its
 // application may not tolerate a second writer. A service is assumed to tolerate one if it has
-// several replicas, runs on every node or sets Overlap. Anonymous volumes and slot directories belong
-// to one replica, so only Overlap lets two containers share those.
+// several replicas, runs on every node or sets Overlap. Slot directories belong to one replica, so only Overlap
+// lets two containers share those. Implicit volumes are left to the reconciler, which knows whether they hold data.
 func (s *Service) OrderOf(policy RolloutPolicy) Order {
 	_, alone := s.WritesAlone()
 	_, bySlot := s.WritesSlotDirectoryAlone()
-	if _, anonymous := s.WritesImplicitVolumeAlone(); alone || anonymous || bySlot {
+	switch {
+	case alone || bySlot:
 		return StopFirst
+	case policy.Order != AutoOrder:
+		return policy.Order
+	case s.MayOverlapByDefault():
+		return StartFirst
 	}
-	return policy.Order
+	return StopFirst
+}
+
+// MayOverlapByDefault reports whether a service receives traffic, and declares nothing that a second container of
+// a replica would have to share. A service without traffic may be a worker or a bot that must not run twice.
+func (s *Service) MayOverlapByDefault() bool {
+	receivesTraffic := len(s.Ports) > 0 || slices.ContainsFunc(s.Routes, func(r Route) bool { return r.Port != 0 })
+	ends := s.Mode.Job() || s.Schedule.Line != "" || s.PreStart != nil
+	hasData := slices.ContainsFunc(s.Task.Mounts, func(m Mount) bool {
+		return m.Implicit == 0 && writesData(m) || m.Kind == MountFilesystem && !m.ReadOnly && m.Filesystem != "tmpfs"
+	})
+	fixedAddress := slices.ContainsFunc(s.Task.Networks, func(a Attachment) bool { return a.Address != "" || a.Address6 != "" })
+	hasIdentity := fixedAddress || s.Quorum != "" || s.Task.Beside() != ""
+	holdsHost := len(s.Task.HostPorts) > 0 || s.Task.HostNet || len(s.Task.Devices) > 0
+	return receivesTraffic && !ends && !hasData && !hasIdentity && !holdsHost
 }
 
 // WritesAlone reports whether the service must be the only writer of its local data, and returns

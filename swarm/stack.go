@@ -279,6 +279,10 @@ const (
 	StartFirst Order = "start-first"
 )
 
+// AutoOrder is stored for a service that receives traffic, has no data and sets no order. It means start-first for
+// as long as that holds; see Service.OrderOf. Release 0.5.0 stored stop-first instead, and reads this as stop-first.
+const AutoOrder Order = "auto"
+
 // RolloutPolicy is Compose's update_config or rollback_config.
 type RolloutPolicy struct {
 	Parallelism     int           `cbor:"1,keyasint,omitempty"` // 0 means all at once

@@ -271,6 +271,9 @@ type TaskStatus struct {
 
 	Hidden HiddenFile `cbor:"450,keyasint,omitzero" json:",omitzero"`
 
+	// Closed is reported for a healthy task, and for one that is starting only because it does not listen.
+	Closed ClosedPorts `cbor:"500,keyasint,omitzero" json:",omitzero"`
+
 	Writes Writes `cbor:"400,keyasint,omitzero" json:",omitzero"` // the only field that may change after the task has ended
 }
 

@@ -67,6 +67,7 @@ func (c *conversion) stack() (rendered, error) {
 	c.analysis(stack)
 	c.keyValueStore(stack)
 	c.quorumGroups(stack)
+	c.defaultOrders(stack)
 	backup.CheckContinuous(stack.Services, c.refuseKey)
 	c.imageUpdates(stack)
 	c.leftOut()

@@ -37,18 +37,13 @@ func (c *conversion) rollbackOnErrors(service *swarm.Service, text string) {
 	const key = "x-gitswarm.rollback_on_errors"
 	enabled := boolean.IsTrue(text)
 	service.RollbackOnErrors = &enabled
-	update := service.Update
-	allAtOnce := service.Canary.Weight == 0 && (update.Parallelism == 0 || service.Mode == swarm.Replicated && update.Parallelism >= service.Replicas)
 	switch {
 	case boolean.IsFalse(text):
 	case !enabled:
 		c.refuseKey(service.Name, key, "must be true or false")
-	case len(service.Routes) == 0:
+	case len(service.Routes) == 0 && len(service.Ports) == 0:
 		service.RollbackOnErrors = nil
 		c.warnKey(service.Name, key, "has no effect: only requests through an HTTP route are counted; add x-gitswarm.http")
-	case allAtOnce && service.OrderOf(update) == swarm.StopFirst:
-		c.warnKey(service.Name, key, "cannot detect errors at this scale: old and new replicas never serve together; "+
-			"set deploy.update_config.order: start-first, or run more replicas than parallelism")
 	}
 }
 

@@ -79,10 +79,18 @@ func OnLoopback(port swarm.Port) bool {
 		slices.Contains([]string{"", "0.0.0.0", "127.0.0.1"}, port.Address)
 }
 
-// IsWebPort reports whether a published port leads to one that usually serves HTTP. Other ports get no request,
-// because a database may take it for an attack.
-func IsWebPort(port swarm.Port) bool {
-	return OnLoopback(port) && slices.Contains([]uint16{80, 3000, 4000, 5000, 8000, 8080}, port.Target)
+// otherProtocols are the usual ports of servers that do not speak HTTP. Redis logs a request as an attack, and
+// MySQL and SSH servers may block its sender.
+var otherProtocols = []uint16{
+	21, 22, 23, 53, 139, 389, 445, 636, 2222, // FTP, SSH, Telnet, DNS, SMB, LDAP
+	25, 110, 143, 465, 587, 993, 995, 1025, // mail
+	1433, 1521, 3306, 5432, 6379, 6432, 7687, 9042, 11211, 26257, 26379, 27017, 33060, // databases
+	1883, 2181, 4222, 5671, 5672, 8883, 9092, // message brokers
+}
+
+// MayServeHTTP reports whether a published port gets a request. Only the response tells whether it speaks HTTP.
+func MayServeHTTP(port swarm.Port) bool {
+	return OnLoopback(port) && !slices.Contains(otherProtocols, port.Target)
 }
 
 // CanObserve reports whether a node is up and understands a Query.

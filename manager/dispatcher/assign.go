@@ -122,7 +122,8 @@ func newStackParts(view cluster, stack swarm.StackName, facts func(swarm.Digest)
 			s.neighbors = append(s.neighbors, swarm.Neighbor{Task: task.ID, Node: task.Node, Addresses: task.Addresses, Service: task.Service})
 		}
 		if at, found := index[task.Service]; found {
-			takes := acceptsConnections(task) && !down[task.Node] && (known.Checked || serving[task.Replica()] == task.ID)
+			checked := known.Checked && task.Status.Closed.None()
+			takes := acceptsConnections(task) && !down[task.Node] && (checked || serving[task.Replica()] == task.ID)
 			s.services[at].add(task, known, takes, networkView{view})
 		}
 	}

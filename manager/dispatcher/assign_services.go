@@ -81,7 +81,7 @@ func acceptsConnections(t swarm.Task) bool {
 }
 
 // servingTasks returns, for each replica, the oldest task that accepts connections. The oldest is
-// used because a replacement without a health check may not be listening yet. The replacement gets
+// used because a replacement without a health check, or with closed ports, may not work. The replacement gets
 // traffic once it has proven stable and the old task is drained.
 func servingTasks(tasks []swarm.Task, down map[swarm.NodeID]bool) map[swarm.Replica]swarm.TaskID {
 	serving, since := make(map[swarm.Replica]swarm.TaskID), make(map[swarm.Replica]time.Time)

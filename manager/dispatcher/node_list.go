@@ -163,6 +163,7 @@ func withoutDefaultsFields(part swarm.Assignment) swarm.Assignment {
 	for i := range part.Tasks {
 		task := &part.Tasks[i]
 		task.Startup.Required, task.Database, task.Implicit = nil, swarm.DatabaseImage{}, nil
+		task.Startup.OptionalPorts = false
 	}
 	return part
 }

@@ -189,6 +189,8 @@ func sanitized(s swarm.TaskStatus) swarm.TaskStatus {
 		StartedEmpty: s.StartedEmpty, DataChange: s.DataChange,
 
 		Incomplete: strings.ToValidUTF8(shorten.Prefix(s.Incomplete, maxMessage), "?"), Stray: s.Stray, Writes: s.Writes, Hidden: s.Hidden,
+
+		Closed: swarm.ClosedPorts{Unused: swarm.NewPortSet(s.Closed.Unused.Ports()), Loopback: swarm.NewPortSet(s.Closed.Loopback.Ports())},
 	}
 }
 
@@ -202,6 +204,9 @@ func isNews(known, report swarm.TaskStatus) bool {
 		return false
 	}
 	if report.MissingDirectory != known.MissingDirectory || report.EmptyMounts != known.EmptyMounts || report.DataChange != known.DataChange {
+		return true
+	}
+	if sanitized(report).Closed != known.Closed {
 		return true
 	}
 	return report.State > known.State || report.Message != known.Message || report.Unready != known.Unready ||

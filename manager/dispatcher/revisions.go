@@ -49,8 +49,10 @@ func (c *revisionCache) load(ctx context.Context, blobs Blobs, content swarm.Dig
 	stack = stack.WithImplicitVolumes()
 	depths, awaited := make(map[string]int), awaitedServices(&stack)
 	for _, service := range stack.Services {
+		startup := startupOf(&service, awaited[service.Name])
+		startup.OptionalPorts = hasOptionalPorts(&stack, &service)
 		services = append(services, serviceSummary{
-			name: service.Name, spec: service.Spec, manifest: service.Task.Manifest, startup: startupOf(&service, awaited[service.Name]),
+			name: service.Name, spec: service.Spec, manifest: service.Task.Manifest, startup: startup,
 			depth: depthOf(&stack, service.Name, depths), dependsOn: service.DependsOn, hostDirs: hostdir.Mounts(&service),
 			needed:   hostdir.Needed(&stack, &service),
 			database: dbserver.ImageOf(&service),

@@ -39,3 +39,16 @@ func TestStartingTasksAreListedWhileNoReplicaIsHealthy(t *testing.T) {
 		}
 	}
 }
+
+func TestReplacementWithClosedPortsGetsNoTrafficDespiteItsHealthCheck(t *testing.T) {
+	old := swarm.Task{ID: "1", Service: "shop/web", Slot: 1, Node: "n1", Desired: swarm.DesiredRun, Status: swarm.TaskStatus{State: swarm.TaskHealthy}}
+	next := old
+	next.ID, next.Created = "2", old.Created.Add(1)
+	for closed, want := range map[swarm.ClosedPorts]int{{}: 2, {Loopback: "80"}: 1} {
+		next.Status.Closed = closed
+		service := newStackParts(oneStack{old, next}, "shop", func(swarm.Digest) Facts { return Facts{Checked: true} }).services[0]
+		if len(service.Backends) != want || service.Backends[0].Task != old.ID {
+			t.Errorf("with %+v, the backends are %+v", closed, service.Backends)
+		}
+	}
+}

@@ -48,6 +48,16 @@ func startupOf(service *swarm.Service, awaited bool) swarm.Startup {
 	return startup
 }
 
+// hasOptionalPorts returns Startup.OptionalPorts. A sidecar starts after the service whose network it shares, so
+// waiting for a port that it serves would never end.
+func hasOptionalPorts(stack *swarm.Stack, service *swarm.Service) bool {
+	if len(service.Ports) == 0 && len(service.Task.HostPorts) == 0 && len(service.Routes) == 0 {
+		return false
+	}
+	optedOut := service.RollbackOnErrors != nil && !*service.RollbackOnErrors
+	return optedOut || slices.ContainsFunc(stack.Services, func(other swarm.Service) bool { return other.Task.NetworkOf == service.Name })
+}
+
 // withoutStartups returns part with all Startup fields cleared.
 func withoutStartups(part swarm.Assignment) swarm.Assignment {
 	part.Tasks = slices.Clone(part.Tasks) // shared with other sessions

@@ -509,6 +509,9 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.TaskStatus]("Writes"):     swarm.DefaultsLevel,
 		fieldOf[swarm.Volume]("Implicit"):       swarm.DefaultsLevel,
 
+		fieldOf[swarm.Startup]("OptionalPorts"): swarm.DefaultsLevel,
+		fieldOf[swarm.TaskStatus]("Closed"):     swarm.DefaultsLevel,
+
 		fieldOf[swarm.Mount]("Repository"):  swarm.DefaultsLevel,
 		fieldOf[swarm.Stack]("Dir"):         swarm.DefaultsLevel,
 		fieldOf[swarm.TaskStatus]("Hidden"): swarm.DefaultsLevel,

@@ -53,6 +53,8 @@ type Observed struct {
 	Awaits        string   // what its container waits for before it starts; empty if nothing
 	Log           string   // why its lines do not reach their receiver; empty if they do
 
+	Closed swarm.ClosedPorts // see swarm.TaskStatus
+
 	Recovering bool // it was revived after a reboot and has not been healthy since
 
 	FirstStart   bool   // its container began on empty data and has not served yet

@@ -24,6 +24,9 @@ func Status(want *swarm.AssignedTask, seen Observed) swarm.TaskStatus {
 	if status.State.Running() {
 		status.Incomplete, status.Hidden = seen.Incomplete, seen.Hidden
 	}
+	if seen.Check == nil || seen.Health.Passed { // it outlasts the container, so that the next one can be compared
+		status.Closed = seen.Closed
+	}
 	status.StartedEmpty = cmp.Or(seen.StartedEmpty, seen.Last.StartedEmpty)
 	status.DataChange = cmp.Or(seen.DataChange, seen.Last.DataChange)
 	if status.EmptyMounts = seen.EmptyMounts; status.State == swarm.TaskPreparing && seen.MissingDirectory != "" {

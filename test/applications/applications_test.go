@@ -29,7 +29,6 @@ func TestOnlyMistakesAreRolledBack(t *testing.T) {
 		s := &site{cluster: c, app: applications[0], stack: "wordpress-published", port: "8080"}
 		s.edits = []edit{{"x-gitswarm:\n      http: {host: " + s.domain() + ", port: 80, redirect: false}", `ports: ["8080:80"]`}}
 		s.deploy(t)
-		// A new port may not speak HTTP, so --wait accepts that it still refuses connections.
 		s.awaitFrontPage(t)
 		s.installWordPress(t)
 		s.expectServes(t, 1)

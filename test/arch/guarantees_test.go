@@ -10,7 +10,7 @@ import (
 // guaranteeTests names the end-to-end tests of each guarantee in the README.
 var guaranteeTests = map[string][]string{
 	"Pre-flight checks":                           {"WhatTheEnvironmentLacksIsWaitedForAndTouchesNothing", "AMissingSecretAndATakenPortAreWaitedFor"},
-	"One replica at a time":                       {"AnImageThatDiesAfterTwoSecondsCostsOneReplicaOfTen", "StartFirstNeverHasFewerHealthyThanReplicas", "TwoContainersNeverWriteOneVolume"},
+	"One replica at a time":                       {"PlainComposeFileLosesNoRequestInGoodOrBadReleases", "AnImageThatDiesAfterTwoSecondsCostsOneReplicaOfTen", "StartFirstNeverHasFewerHealthyThanReplicas", "TwoContainersNeverWriteOneVolume"},
 	"Whole-stack rollback":                        {"AStackGoesBackAsAWhole", "SecretRotationReplacesTasksAndRollsBack"},
 	"Success means healthy":                       {"BadContentIsRolledBackAndQuarantined", "RacingReleasesExitWithTheResultOfTheirRollout", "BrokenSiteWithoutVisitorsIsRolledBack"},
 	"No needless restarts":                        {"WhatDoesNotChangeTheContainerRestartsNothing"},

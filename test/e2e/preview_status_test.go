@@ -60,7 +60,7 @@ func TestPreviewURLShowsWhyNothingServes(t *testing.T) {
 	apply(2, "echo private-output; false", 8080, "2m", "--wait")
 	shows(password, http.StatusServiceUnavailable, "To see why, run <code>gitswarm logs --build pr-1-shop</code>")
 
-	expect(t, "a wrong port", apply(2, "true", 9999, "15s", "--wait", "--timeout", "2m"), "port 9999 refuses connections")
+	expect(t, "a wrong port", apply(2, "true", 9999, "15s", "--wait", "--timeout", "2m"), "is not listening on port 9999")
 	shows(password, http.StatusServiceUnavailable, "To see why, run <code>gitswarm status pr-1-shop</code>")
 
 	apply(0, "true", 8080, "2m", "--wait", "--timeout", "2m")

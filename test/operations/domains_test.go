@@ -210,6 +210,9 @@ func webKeys(s service, keys object) {
 	keys["deploy"].(object)["update_config"] = object{"monitor": "100ms", "order": "start-first"}
 	keys["environment"].(object)["WEB"] = "on"
 	if s.has("domain") {
+		if !s.has("volume") { // start-first is its default
+			keys["deploy"].(object)["update_config"] = object{"monitor": "100ms"}
+		}
 		host := "http://" + s["domain"] + suffix + domainSuffix
 		keys["x-gitswarm"].(object)["http"] = object{"host": host, "port": 8000, "queue_timeout": queueTimeout.String()}
 	}

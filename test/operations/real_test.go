@@ -241,6 +241,7 @@ const mainScript = `[ -z "$WEB" ] || /busybox usleep 1000000
 [ "$VERSION" != bad ] && [ "$MODE" != crash ] && [ ! -e /flags/outage ] || exit
 [ -z "$QUORUM" ] || /busybox usleep 1000000
 [ -z "$WEB" ] || { echo "$SERVICE" >/tmp/index.html && /busybox httpd -p 8000 -h /tmp; } || exit
+/busybox httpd -p 80 -h /tmp # an override file may publish it
 : >/tmp/up && exec /busybox sleep 1d`
 
 func imageConfig(image, version string) lab.ImageConfig {

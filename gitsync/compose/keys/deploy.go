@@ -37,7 +37,7 @@ func deployKeys() []Row {
 	}
 	keys = append(keys, gpuKeys("services.*.deploy.resources.reservations.devices", "same as gpus:")...)
 	keys = append(keys, gpuKeys("services.*.gpus", "all, a number, or a list with one request; see [GPUs](#gpus)")...)
-	keys = append(keys, rolloutKeys("services.*.deploy.update_config", "rollback", "stop-first")...)
+	keys = append(keys, rolloutKeys("services.*.deploy.update_config", "rollback", "start-first for a service with a route or a published port and [no data](../concepts/rolling-updates.md#zero-downtime-deployments), otherwise stop-first")...)
 	return append(keys, rolloutKeys("services.*.deploy.rollback_config", "pause", "that of update_config")...)
 }
 

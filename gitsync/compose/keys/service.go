@@ -257,7 +257,7 @@ func lifecycleKeys() []Row {
 		honoured("services.*.x-gitswarm.quorum", "true if the replicas form a quorum, or a name that several services share; members are kept apart and stop one at a time"),
 		honoured("services.*.x-gitswarm.progress_deadline", "time limit for a new task to become healthy; default: 10 min"),
 		honoured("services.*.x-gitswarm.rollback_group", "services in a group are rolled back together, independently of other services"),
-		honoured("services.*.x-gitswarm.rollback_on_errors", "if true, a rollout fails when it turns working HTTP responses into server errors; default: true with a canary, otherwise the cluster's setting"),
+		honoured("services.*.x-gitswarm.rollback_on_errors", "if true, a rollout fails when it turns working HTTP responses into server errors; default: true with a canary, otherwise the cluster's setting. With false, closed ports do not fail it either"),
 		honoured("services.*.x-gitswarm.canary", "holds a rollout at one new replica; see [Canary deployments](../guides/rollouts.md#canary-deployments)"),
 		honoured("services.*.x-gitswarm.canary.weight", "percentage of HTTP requests for the canary, 1 to 99; default: 10"),
 		honoured("services.*.x-gitswarm.canary.duration", "time until the canary is promoted, 1s to 24h; default: 5m"),

@@ -19,8 +19,8 @@ func (s Original) service(id swarm.ServiceID, from swarm.Service) docker.Service
 		Annotations:    docker.Annotations{Name: ServiceName(id), Labels: labels},
 		TaskTemplate:   s.taskSpec(from),
 		Mode:           s.mode(from),
-		UpdateConfig:   updateConfig(from.Update),
-		RollbackConfig: updateConfig(from.Rollback),
+		UpdateConfig:   updateConfig(&from, from.Update),
+		RollbackConfig: updateConfig(&from, from.Rollback),
 		EndpointSpec:   &docker.EndpointSpec{Mode: docker.ResolutionMode(cmp.Or(from.Endpoint, swarm.VIP)), Ports: ports(slices.Concat(from.Ports, from.Task.HostPorts))},
 	}
 	service := docker.Service{
@@ -57,7 +57,10 @@ func (s Original) mode(from swarm.Service) docker.ServiceMode {
 	return docker.ServiceMode{Replicated: &docker.ReplicatedService{Replicas: &count}}
 }
 
-func updateConfig(from swarm.RolloutPolicy) *docker.UpdateConfig {
+func updateConfig(service *swarm.Service, from swarm.RolloutPolicy) *docker.UpdateConfig {
+	if from.Order == swarm.AutoOrder {
+		from.Order = service.OrderOf(from)
+	}
 	return &docker.UpdateConfig{
 		Parallelism: uint64(max(0, from.Parallelism)), Delay: from.Delay,
 		FailureAction: docker.FailureAction(cmp.Or(from.OnFailure, swarm.FailurePause)),

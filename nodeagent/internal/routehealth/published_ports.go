@@ -14,8 +14,8 @@ import (
 
 func portRouteName(port swarm.Port) string { return "port " + strconv.Itoa(int(port.Published)) }
 
-// observedRoutes returns the service's routes that forward requests, or else one for each web port. A port that
-// has been requested remains one, so that a wrong target is noticed. The caller holds mu.
+// observedRoutes returns the service's routes that forward requests, or else one for each port that may serve HTTP.
+// A port that has been requested remains one, so that a wrong target is noticed. The caller holds mu.
 func (m *Monitor) observedRoutes(service *swarm.AssignedService, withheld ...swarm.Route) []swarm.Route {
 	routes := slices.DeleteFunc(slices.Concat(withheld, service.Routes), func(r swarm.Route) bool { return !observation.Forwards(r) })
 	if len(routes) > 0 {
@@ -24,7 +24,7 @@ func (m *Monitor) observedRoutes(service *swarm.AssignedService, withheld ...swa
 	for _, port := range service.Ports {
 		name := portRouteName(port)
 		_, requested := m.rootWorked[routeID{service.ID, name}]
-		if observation.IsWebPort(port) || observation.OnLoopback(port) && requested {
+		if observation.MayServeHTTP(port) || observation.OnLoopback(port) && requested {
 			rule := swarm.RouteRule{Match: swarm.MatchHost, Values: []string{"localhost"}}
 			routes = append(routes, swarm.Route{Name: name, Rule: rule, Port: port.Target, Plain: true})
 		}
