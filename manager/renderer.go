@@ -198,18 +198,22 @@ func (r *renderer) storeService(ctx context.Context, c *candidate, service *swar
 		return err
 	}
 	r.dropIdleOptOut(c, service)
-	r.dropAutoOrder(service)
+	r.applyReleaseDefaults(service)
 	service.NeverRebalance = service.NeverRebalance && r.keepsSpread(c)
 	c.setHostAccess(service, r.store.View().Grants())
 	guardForwardAuth(service, c.pins)
 	return r.assignSpec(ctx, c.stack, service, c.pins...)
 }
 
-// dropAutoOrder keeps the former default until all managers know the new one. An older leader would otherwise ask
-// to approve its own reading of the files.
-func (r *renderer) dropAutoOrder(service *swarm.Service) {
+// applyReleaseDefaults keeps the former defaults for order and ports until all managers know the new ones. An older
+// leader would otherwise ask to approve its own reading of the files.
+func (r *renderer) applyReleaseDefaults(service *swarm.Service) {
+	if r.store.Speaks(swarm.DefaultsLevel) {
+		service.AwaitsPorts = len(service.Ports) > 0 || len(service.Task.HostPorts) > 0 || len(service.Routes) > 0
+		return
+	}
 	for _, policy := range []*swarm.RolloutPolicy{&service.Update, &service.Rollback} {
-		if policy.Order == swarm.AutoOrder && !r.store.Speaks(swarm.DefaultsLevel) {
+		if policy.Order == swarm.AutoOrder {
 			policy.Order = swarm.StopFirst
 		}
 	}

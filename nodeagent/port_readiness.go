@@ -33,6 +33,7 @@ type portCheck struct {
 
 	all      bool // the container is ready only once every port is open
 	optional bool // see swarm.Startup.OptionalPorts
+	awaited  bool // see swarm.Startup.AwaitsPorts
 }
 
 // portCheck returns the check for the task's current ports and routes. It is empty if there are none.
@@ -46,6 +47,7 @@ func (w *worker) portCheck() (c portCheck) {
 		return c
 	}
 	c.all, c.optional = w.task.TakesPorts, w.task.Startup.OptionalPorts // Docker serves the ports until all are open
+	c.awaited = w.task.Startup.AwaitsPorts
 	c.published = slices.Clone(w.spec.HostPorts)
 	if at, found := findService(services, w.task.Service); found {
 		c.published = append(c.published, services[at].Ports...)
@@ -142,8 +144,12 @@ func (c portCheck) state(sockets []swarm.Port, unchecked, mayWait bool, age time
 	}
 
 	required := c.required(ports)
+	allClosed := len(required) > 0 && !slices.ContainsFunc(required, func(p swarm.Port) bool { return c.serves(sockets, p) })
+	timedOut := func() string { return fmt.Sprintf("did not listen on port %d within %s", ports[0].Target, listenTimeout) }
 	switch {
-	case len(required) > 0 && waits && !slices.ContainsFunc(required, func(p swarm.Port) bool { return c.serves(sockets, p) }):
+	case allClosed && unchecked && !c.awaited && (!waits || age > listenTimeout):
+		return portState{unheard: timedOut(), closed: c.closed(sockets, c.required(c.published))}
+	case allClosed && waits:
 		closed := c.closed(sockets, required)
 		state := portState{silent: closed.String()}
 		if closed.Loopback == "" {
@@ -160,7 +166,7 @@ func (c portCheck) state(sockets []swarm.Port, unchecked, mayWait bool, age time
 	case waits && age <= listenTimeout:
 		return portState{silent: fmt.Sprintf("is not listening on port %d yet", ports[0].Target)}
 	}
-	return portState{unheard: fmt.Sprintf("did not listen on port %d within %s", ports[0].Target, listenTimeout)}
+	return portState{unheard: timedOut()}
 }
 
 // required returns the ports that a working container must open. A UDP socket may be opened only when it is needed.

@@ -48,6 +48,7 @@ func TestPortCheckJudgesSockets(t *testing.T) {
 		"a sidecar's port":  {check: portCheck{published: tcp(80), optional: true}, want: portState{unheard: "did not listen on port 80 within 10s"}},
 		"taken from Docker": {check: portCheck{published: tcp(80, 81), all: true}, sockets: web, want: portState{silent: "is not listening on port 81 yet, which Docker still publishes"}},
 	} {
+		c.check.awaited = true
 		if got := c.check.state(c.sockets, !c.checked, true, time.Minute); got != c.want {
 			t.Errorf("%s: state = %+v, want %+v", name, got, c.want)
 		}
@@ -62,22 +63,34 @@ func TestTaskWithoutHealthCheckIsHealthyOnceListening(t *testing.T) {
 	}
 	defer listener.Close()
 	port := uint16(listener.Addr().(*net.TCPAddr).Port)
-	publishing := func(n *node, port uint16) {
+	publishing := func(n *node, port uint16, awaited bool) {
 		n.network.NetNS = "/proc/self/ns/net"
 		assignment := one(web, n.manager.spec(swarm.TaskSpec{Image: "late:1"}), swarm.DesiredRun)
 		assignment.Services = []swarm.AssignedService{{ID: "shop/web", Ports: []swarm.Port{{Published: 80, Target: port}}}}
+		assignment.Tasks[0].Startup.AwaitsPorts = awaited
 		n.manager.assign(assignment)
 	}
 
 	bubble(t, func(n *node) {
-		publishing(n, port)
+		publishing(n, port, true)
 		time.Sleep(time.Second)
 		n.is(web, "healthy")
 	})
 	closed := testutil.ReservePort(t).Port()
 	waits := fmt.Sprintf("starting, is not listening on port %d yet", closed)
+	missed := fmt.Sprintf("healthy, did not listen on port %d within 10s", closed)
+	bubble(t, func(n *node) { // a revision of release 0.5.0
+		publishing(n, closed, false)
+		time.Sleep(listenTimeout / 2)
+		n.is(web, waits)
+		time.Sleep(listenTimeout)
+		n.is(web, missed)
+		powerCycle(n)
+		time.Sleep(aloneAfter + time.Second)
+		n.is(web, missed) // no second wait after the reboot
+	})
 	bubble(t, func(n *node) {
-		publishing(n, closed)
+		publishing(n, closed, true)
 		time.Sleep(10 * listenTimeout)
 		n.is(web, waits)
 		n.stop()

@@ -50,7 +50,7 @@ func effect(service swarm.Service) swarm.Service {
 	if service.Update.Order == swarm.StartFirst { // releases up to 0.4.0 did not default to this order
 		service.Rollback.Order = ""
 	}
-	service.Names = nil // they come with the next commit, and take nothing away
+	service.Names, service.AwaitsPorts = nil, false // they come with the next commit, and take nothing away
 	service.Task, service.Spec, service.Line, service.Image = swarm.TaskSpec{}, "", 0, swarm.ImageFacts{}
 	service.Env, service.SealedRest, service.UnsetEnv = nil, "", nil
 	return service

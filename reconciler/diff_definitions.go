@@ -47,7 +47,7 @@ func (s *comparison) withDefinition(sv *service, steps []swarm.Step) []swarm.Ste
 		from.Replicas = want.Replicas
 	}
 	reasons := append(protectionChanges(from, want), maintenanceChanges(from, want)...)
-	from.Task, from.Spec, from.Line = want.Task, want.Spec, want.Line
+	from.Task, from.Spec, from.Line, from.AwaitsPorts = want.Task, want.Spec, want.Line, want.AwaitsPorts
 	from.Env, from.SealedRest = want.Env, want.SealedRest
 	from.UnsetEnv, from.Image.Env = want.UnsetEnv, want.Image.Env // the task spec shows their effect
 	from.Backup, from.BackupOptOut, from.Standby = want.Backup, want.BackupOptOut, want.Standby

@@ -25,6 +25,8 @@ var ignoredFields = []string{
 
 	"Services.BackupOptOut", // plans describe its effect; see TestPlanDescribesBackupAndStandbyChanges
 
+	"Services.AwaitsPorts", // derived from the ports and routes
+
 	"Volumes.Implicit", "Dir", // they determine implicit mounts, and plans describe those
 
 	"Exposed", "Services.Env", "Services.SealedRest", // describe other fields

@@ -96,6 +96,8 @@ type Startup struct {
 	// OptionalPorts is set if the container need not listen on its ports: a sidecar may serve them, or the service
 	// has turned rollback_on_errors off.
 	OptionalPorts bool `cbor:"500,keyasint,omitempty" json:",omitempty"`
+	// AwaitsPorts is that of the service. Without it, a container that does not listen is healthy after a timeout.
+	AwaitsPorts bool `cbor:"501,keyasint,omitempty" json:",omitempty"`
 }
 
 // AssignedNetwork is a network that a node must have.

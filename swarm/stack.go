@@ -138,6 +138,10 @@ type Service struct {
 
 	NeverRebalance bool `cbor:"303,keyasint,omitempty" json:",omitempty"` // x-gitswarm.rebalance: never; stored only with StackRecord.KeepsSpread
 
+	// AwaitsPorts is set if the service has ports or routes, except in revisions of release 0.5.0 and earlier. Those
+	// may have become healthy without listening, and must be able to do so again.
+	AwaitsPorts bool `cbor:"500,keyasint,omitempty" json:"-"`
+
 	// UnsetEnv names the variables that Compose lists without a value, sorted. Task.UnsetEnv has those
 	// that the image may set, so that the others replace no container.
 	UnsetEnv []string `cbor:"310,keyasint,omitempty" json:",omitempty"`

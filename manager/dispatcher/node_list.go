@@ -163,7 +163,7 @@ func withoutDefaultsFields(part swarm.Assignment) swarm.Assignment {
 	for i := range part.Tasks {
 		task := &part.Tasks[i]
 		task.Startup.Required, task.Database, task.Implicit = nil, swarm.DatabaseImage{}, nil
-		task.Startup.OptionalPorts = false
+		task.Startup.OptionalPorts, task.Startup.AwaitsPorts = false, false
 	}
 	return part
 }

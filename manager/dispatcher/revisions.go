@@ -50,7 +50,7 @@ func (c *revisionCache) load(ctx context.Context, blobs Blobs, content swarm.Dig
 	depths, awaited := make(map[string]int), awaitedServices(&stack)
 	for _, service := range stack.Services {
 		startup := startupOf(&service, awaited[service.Name])
-		startup.OptionalPorts = hasOptionalPorts(&stack, &service)
+		startup.OptionalPorts, startup.AwaitsPorts = hasOptionalPorts(&stack, &service), service.AwaitsPorts
 		services = append(services, serviceSummary{
 			name: service.Name, spec: service.Spec, manifest: service.Task.Manifest, startup: startup,
 			depth: depthOf(&stack, service.Name, depths), dependsOn: service.DependsOn, hostDirs: hostdir.Mounts(&service),

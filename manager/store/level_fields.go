@@ -509,6 +509,8 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.TaskStatus]("Writes"):     swarm.DefaultsLevel,
 		fieldOf[swarm.Volume]("Implicit"):       swarm.DefaultsLevel,
 
+		fieldOf[swarm.Service]("AwaitsPorts"):   swarm.DefaultsLevel,
+		fieldOf[swarm.Startup]("AwaitsPorts"):   swarm.DefaultsLevel,
 		fieldOf[swarm.Startup]("OptionalPorts"): swarm.DefaultsLevel,
 		fieldOf[swarm.TaskStatus]("Closed"):     swarm.DefaultsLevel,
 
