@@ -145,7 +145,9 @@ func (c portCheck) state(sockets []swarm.Port, unchecked, mayWait bool, age time
 
 	required := c.required(ports)
 	allClosed := len(required) > 0 && !slices.ContainsFunc(required, func(p swarm.Port) bool { return c.serves(sockets, p) })
-	timedOut := func() string { return fmt.Sprintf("did not listen on port %d within %s", ports[0].Target, listenTimeout) }
+	timedOut := func() string {
+		return fmt.Sprintf("did not listen on port %d within %s", ports[0].Target, listenTimeout)
+	}
 	switch {
 	case allClosed && unchecked && !c.awaited && (!waits || age > listenTimeout):
 		return portState{unheard: timedOut(), closed: c.closed(sockets, c.required(c.published))}

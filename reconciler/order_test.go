@@ -18,6 +18,7 @@ func TestOnlyStatelessServersOverlapByDefault(t *testing.T) {
 	}{
 		"a published port":         {to: web, overlaps: true},
 		"a route":                  {to: "web port=80 default_order", overlaps: true},
+		"a port from the image":    {to: "web route default_order", overlaps: true},
 		"stored by 0.5.0":          {from: "web publish=80", to: web, overlaps: true},
 		"stop-first in the file":   {from: web, to: "web publish=80"},
 		"it was a worker":          {from: "web", to: web},
