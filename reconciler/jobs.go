@@ -33,7 +33,8 @@ func (s *situation) idle(sv *service) bool {
 	case sv.generation > sv.reached():
 		return false
 	}
-	return !sv.changed()
+	held := s.markOf(sv.name).Held() && s.isOneShot(sv)
+	return !sv.changed() || held
 }
 
 // startsAnew reports whether a replica that has nothing to restart may be filled.

@@ -22,8 +22,8 @@ func parseStack(t *testing.T, text string) *swarm.Stack {
 		service := newService(words[0])
 		for _, word := range words[1:] {
 			key, value, _ := strings.Cut(word, "=")
-			if key == "pre_start" {
-				step := swarm.PreStart{Service: service.Name}
+			if key == "pre_start" || key == "per_replica" {
+				step := swarm.PreStart{Service: service.Name, PerReplica: key == "per_replica"}
 				stack.Services = append(stack.Services, swarm.Service{Name: step.Name(), PreStart: &step, Task: swarm.TaskSpec{Image: value}})
 			} else if err := set(t, &service, key, value); err != nil {
 				t.Fatal(err)

@@ -72,6 +72,9 @@ func (s *situation) stepDone(st *replica, def, step *swarm.Service, t *swarm.Tas
 	if !step.PreStart.PerReplica {
 		return s.completed(def, step)
 	}
+	if s.skipsHeldSteps(st, def, t) {
+		return true
+	}
 	runs := s.runsOf(st, step)
 	if len(runs) == 0 {
 		return false

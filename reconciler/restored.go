@@ -84,6 +84,13 @@ func (s *situation) ranOnRestoredData(def *swarm.Service, done swarm.CompletedSt
 	return mark.SkipPreStart || done.Restore == mark.Index
 }
 
+// skipsHeldSteps reports whether a restore keeps the per_replica steps of a task from running. They still run for a
+// task with new anonymous volumes, which only they can fill.
+func (s *situation) skipsHeldSteps(st *replica, def *swarm.Service, t *swarm.Task) bool {
+	inheritsVolumes := func(earlier *task) bool { return earlier.began() && cmp.Or(earlier.Lineage, earlier.ID) == t.Lineage }
+	return s.markOf(def.Name).Held() && (!def.HasAnonymousVolumes() || st.any(inheritsVolumes))
+}
+
 // migrating reports whether a service has yet to complete, or to run its steps, on the restored data.
 func (s *situation) migrating(sv *service) bool {
 	if mark := s.markOf(sv.name); mark.Index == 0 || mark.SkipPreStart || sv.want == nil {

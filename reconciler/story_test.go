@@ -140,7 +140,11 @@ func (s *story) do(t *testing.T, verb, rest string) {
 	case "switch":
 		c.record.Restored = map[string]swarm.RestoreMark{}
 		for _, service := range c.halted {
-			c.record.Restored[service] = swarm.RestoreMark{Index: c.record.Version, At: c.now, SkipPreStart: rest == "skip"}
+			mark := swarm.RestoreMark{Index: c.record.Version, At: c.now, SkipPreStart: rest != ""}
+			if rest == "hold" {
+				mark.Hold.Restore = "1"
+			}
+			c.record.Restored[service] = mark
 		}
 		c.halted = nil
 		s.changed()
