@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/gitswarm/gitswarm/internal/volumeslots"
+	"github.com/gitswarm/gitswarm/internal/singlewriter"
 	"github.com/gitswarm/gitswarm/manager/scheduler"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/reconciler"
@@ -26,7 +26,7 @@ func pinToImplicitVolumes(w *scheduler.Wanted, view *store.View, stackView recon
 			blockGlobal(w, view, stackView, task, id, kept)
 		case !pinToData(w, view, stackView, service, id, kept):
 			awaitExamination(w, stackView, task, mount)
-			peers, scaledAway := volumeslots.Peers(id, stackView.Record, service, view.VolumesOwnedBy(task.Service.Stack()))
+			peers, scaledAway := singlewriter.Peers(id, stackView.Record, service, view.VolumesOwnedBy(task.Service.Stack()))
 			avoidIdleCopies(w, view, stackView, service, id, peers, peers)
 			for _, peer := range scaledAway {
 				w.Failing = append(w.Failing, peer.Node) // tried last

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/singlewriter"
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -161,7 +162,7 @@ func (s Snapshot) roomOption(r swarm.StackRecord, v swarm.KeptVolume) (option Op
 			changed, stays := next.Service(service.Name)
 			fits := service.Fits(node) || stays && changed.Fits(node)
 			mustRun := service.Quorum != "" && !r.IsStopped() // the restore would have to stop the member that is there
-			peers, _ := volumeslots.Peers(v.ID, r, service, s.Volumes)
+			peers, _ := singlewriter.Peers(v.ID, r, service, s.Volumes)
 			return !fits || slices.ContainsFunc(peers, isThere) || taken && (!canShare || mustRun || service.MaxPerNode == 1)
 		}
 		switch {

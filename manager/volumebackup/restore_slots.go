@@ -9,6 +9,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/copies"
+	"github.com/gitswarm/gitswarm/internal/singlewriter"
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/internal/disruption"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
@@ -206,7 +207,7 @@ func (t *term) placeSlots(ctx context.Context, view *store.View, l layout, job *
 	}
 	if job.To == "" {
 		record, _ := view.Stack(l.stack)
-		peers, _ := volumeslots.Peers(l.id, record, job.service, view.VolumesOwnedBy(l.stack))
+		peers, _ := singlewriter.Peers(l.id, record, job.service, view.VolumesOwnedBy(l.stack))
 		for _, peer := range peers {
 			taken = append(taken, peer.Node)
 		}

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/singlewriter"
 	"github.com/gitswarm/gitswarm/internal/util/bytesize"
 	"github.com/gitswarm/gitswarm/internal/util/errtext"
-	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/internal/state"
@@ -83,7 +83,7 @@ func (c *Controller) checkNoPeer(ctx context.Context, view *store.View, tasks []
 	for _, task := range tasks {
 		service, _ := c.serviceAfterMove(ctx, view, task)
 		record, _ := view.Stack(task.Service.Stack())
-		wanted, scaledAway := volumeslots.Peers(id, record, service, view.VolumesOwnedBy(record.Name))
+		wanted, scaledAway := singlewriter.Peers(id, record, service, view.VolumesOwnedBy(record.Name))
 		for _, peer := range slices.Concat(wanted, scaledAway) {
 			if peer.Node == to {
 				return fmt.Errorf("node %s has volume %s of another replica, and can run only one of them; choose a node without one, see `gitswarm volume ls`",
