@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/removal"
 	"github.com/gitswarm/gitswarm/internal/util/bytesize"
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
@@ -93,7 +94,7 @@ func queryBackups(ctx context.Context, client *cli.Client, query url.Values) ([]
 
 func showBackups(a *cli.App, backups []status.Backup) {
 	now := time.Now()
-	replicated := slices.ContainsFunc(backups, func(b status.Backup) bool { return ofReplicas(b.Replicas) != "" })
+	replicated := slices.ContainsFunc(backups, func(b status.Backup) bool { return control.OfReplicas(b.Replicas) != "" })
 	row := func(replicas string, cells ...string) []string {
 		if replicated {
 			return slices.Insert(cells, 2, replicas)
@@ -105,7 +106,7 @@ func showBackups(a *cli.App, backups []status.Backup) {
 		size, note := bytesize.Text(backup.Size), backup.Note
 		switch {
 		case backup.Window != nil:
-			note = strings.TrimSuffix(describeWindow(backup.Window, now)+"; "+windowProblem(backup.Window), "; ")
+			note = strings.TrimSuffix(describeWindow(backup.Window, now)+"; "+control.WindowProblem(backup.Window), "; ")
 		case backup.Ended == nil:
 			size, note = "", "in progress"
 		case backup.Problem != "":
@@ -121,14 +122,6 @@ func showBackups(a *cli.App, backups []status.Backup) {
 			cli.OrDash(formatIdentity(backup.UID, backup.Generation)), drillColumn(backup), cli.OrDash(note))...)
 	}
 	list.Write(a.Stdout)
-}
-
-// ofReplicas returns a phrase to follow a volume's name, or "" for the first replica, which is usually the only one.
-func ofReplicas(replicas string) string {
-	if replicas == "" || replicas == "1" {
-		return ""
-	}
-	return " of " + volumeslots.Describe(swarm.SlotSet(replicas))
 }
 
 // location returns where a backup is stored. Older managers report only the node.
@@ -236,13 +229,13 @@ func warnAbout(a *cli.App, made []status.Backup) {
 
 func showMade(a *cli.App, made []status.Backup) {
 	for _, b := range made {
-		fmt.Fprintf(a.Stdout, "backup %s of volume %s%s is on %s: %s\n", b.ID, b.Volume, ofReplicas(b.Replicas), location(b), bytesize.Text(b.Size))
+		fmt.Fprintf(a.Stdout, "backup %s of volume %s%s is on %s: %s\n", b.ID, b.Volume, control.OfReplicas(b.Replicas), location(b), bytesize.Text(b.Size))
 	}
 }
 
 // otherReplicas returns the backups that the request for last has made before it.
 func otherReplicas(ctx context.Context, client *cli.Client, last status.Backup, earlier []status.Backup) []status.Backup {
-	if ofReplicas(last.Replicas) == "" {
+	if control.OfReplicas(last.Replicas) == "" {
 		return nil
 	}
 	all, _ := listBackups(ctx, client, last.Volume) // they are only shown; the request has reported any failure

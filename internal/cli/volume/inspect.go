@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/util/bytesize"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
@@ -119,8 +120,8 @@ func copyState(c status.VolumeCopy) string {
 	if isSeed(c) {
 		state = "for other environments"
 	}
-	if c.Window != nil && windowProblem(c.Window) != "" {
-		state += ": " + windowProblem(c.Window)
+	if c.Window != nil && control.WindowProblem(c.Window) != "" {
+		state += ": " + control.WindowProblem(c.Window)
 	}
 	if !c.Reachable {
 		return "unreachable, " + state

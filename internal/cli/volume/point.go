@@ -1,10 +1,7 @@
 package volume
 
 import (
-	"cmp"
 	"errors"
-	"fmt"
-	"io"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -40,41 +37,11 @@ func pointOf(cmd *cobra.Command, now time.Time) (point control.PointSelector, er
 	return point, nil
 }
 
-// formatMoment formats a time in the zone of now, so that --at accepts it.
-func formatMoment(at, now time.Time) string {
-	return at.In(now.Location()).Format("2006-01-02 15:04:05.999999 MST")
-}
-
-// showPoint says which moment --before has selected.
-func showPoint(w io.Writer, point *control.PlannedPoint, now time.Time) {
-	if point == nil || point.Change == "" {
-		return
-	}
-	summary := cli.Pick(point.Summary == "", "", " ("+point.Summary+")")
-	fmt.Fprintf(w, "change %s%s began to deploy at %s\n", point.Change, summary, formatMoment(point.Time, now))
-	for _, note := range point.Notes {
-		fmt.Fprintln(w, "note:", note)
-	}
-}
-
-// writesSince names the period of writes that a restore sets aside.
-func writesSince(volume string, taken, now time.Time) string {
-	return fmt.Sprintf("the writes to %s from %s until now (%s) are set aside", volume, formatMoment(taken, now), status.Ago(now.Sub(taken)))
-}
-
 // describeWindow returns the period of a recovery window, and why it has ended.
 func describeWindow(w *status.RecoveryWindow, now time.Time) string {
 	if w.From == nil || w.Until == nil {
 		return "continuous, without a usable base backup"
 	}
 	from, until := w.WholeSeconds()
-	return "any time from " + formatMoment(from, now) + " to " + formatMoment(until, now) + cli.Pick(w.Ending == "", "", " (ended: "+w.Ending+")")
-}
-
-// windowProblem returns the worst thing that is known about a recovery window, or "".
-func windowProblem(w *status.RecoveryWindow) string {
-	if w.Drill != nil && w.Drill.Problem != "" {
-		return cmp.Or(w.Damage, "failed a restore drill: "+w.Drill.Problem)
-	}
-	return cmp.Or(w.Damage, w.Problem, w.Warning)
+	return "any time from " + control.FormatMoment(from, now) + " to " + control.FormatMoment(until, now) + cli.Pick(w.Ending == "", "", " (ended: "+w.Ending+")")
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/testutil/fakecluster"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -72,9 +73,9 @@ func shopWithChanges() (*fakecluster.Cluster, http.Handler) {
 
 func TestBeforeSelectsTheFirstTouchOfAChange(t *testing.T) {
 	_, api := shopWithChanges()
-	at := func(n int) string { return "began to deploy at " + formatMoment(minute(n), time.Now()) }
+	at := func(n int) string { return "began to deploy at " + control.FormatMoment(minute(n), time.Now()) }
 	for before, want := range map[string][]string{
-		"c-1":      {at(2), "the writes to shop/data from " + formatMoment(minute(2), time.Now()), "gitswarm volume undo shop/data", "gitswarm rollback shop"},
+		"c-1":      {at(2), "the writes to shop/data from " + control.FormatMoment(minute(2), time.Now()), "gitswarm volume undo shop/data", "gitswarm rollback shop"},
 		"aaaaaaa1": {"change c-1 (drop orders) " + at(2) + "\nnote: the migrations of shop do not run"},
 		"bbbbbbb":  {at(13), "3 times; c-4 is the first attempt"},
 		"c-5":      {at(16)},
@@ -102,7 +103,7 @@ func TestRestoreTakesTheMomentThatItHasShown(t *testing.T) {
 		}
 		operation := strings.Fields(cluster.Operations[0])
 		restored, err := time.Parse(time.RFC3339Nano, operation[5])
-		shown := operation[3] + ", as of " + formatMoment(restored, time.Now())
+		shown := operation[3] + ", as of " + control.FormatMoment(restored, time.Now())
 		if err != nil || !strings.Contains(got, shown) || strings.HasSuffix(flags[1], ".25") && restored.Nanosecond() != 25e7 {
 			t.Errorf("%q: got %q for the operation %q", flags, got, operation)
 		}
@@ -139,7 +140,7 @@ func TestAnOlderDaemonIsNeverAskedToRestoreWithoutThePoint(t *testing.T) {
 func TestWindowsAreListedButNotDownloaded(t *testing.T) {
 	_, api := shopWithChanges()
 	const id = "window-20260108-120000-a1"
-	period := "any time from " + formatMoment(start, time.Now())
+	period := "any time from " + control.FormatMoment(start, time.Now())
 	for command, want := range map[string]string{
 		"backup ls shop/data":                       period,
 		"backup ls shop -o json":                    `"from": "2026-01-08T12:00:00Z"`,

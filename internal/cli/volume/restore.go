@@ -172,7 +172,7 @@ func runRestore(ctx context.Context, a *cli.App, request restoreRequest, dryRun 
 	var done []status.Restore
 	for i, step := range steps {
 		if i > 0 {
-			fmt.Fprintf(a.Stderr, "restoring %s%s\n", plan.Volume, ofReplicas(step.Replicas))
+			fmt.Fprintf(a.Stderr, "restoring %s%s\n", plan.Volume, control.OfReplicas(step.Replicas))
 		}
 		restore, err := restoreOnce(ctx, a, client, request.forStep(step))
 		if err != nil && i > 0 {
@@ -221,7 +221,7 @@ func restoreByFailover(ctx context.Context, a *cli.App, plan control.RestorePlan
 // showRestored reports a finished restore, which has set aside intact data if replaced names a node.
 func showRestored(ctx context.Context, a *cli.App, r status.Restore, replaced string) {
 	masked := cli.Pick(r.Seed != "", " (masked)", "") // a user's restore copies a seed only with --mask
-	fmt.Fprintf(a.Stdout, "volume %s%s restored from %s%s\n", r.Volume, ofReplicas(r.Replicas), restoredFrom(r), masked)
+	fmt.Fprintf(a.Stdout, "volume %s%s restored from %s%s\n", r.Volume, control.OfReplicas(r.Replicas), restoredFrom(r), masked)
 	if replaced != "" {
 		fmt.Fprintf(a.Stderr, "to bring the previous data back within a day, run `%s`\n", undoAdvice(ctx, a, r, replaced))
 	}
@@ -229,7 +229,7 @@ func showRestored(ctx context.Context, a *cli.App, r status.Restore, replaced st
 
 func restoredFrom(r status.Restore) string {
 	if r.At != nil {
-		return "the continuous backup as of " + formatMoment(*r.At, time.Now())
+		return "the continuous backup as of " + control.FormatMoment(*r.At, time.Now())
 	}
 	if id := cmp.Or(r.Copy, r.Undo); id != "" {
 		return copies.Describe(id)
@@ -255,7 +255,7 @@ func finishRestore(ctx context.Context, a *cli.App, client *cli.Client, verb str
 		fmt.Fprintln(a.Stderr, "warning:", restore.Warning)
 	}
 	if restore.Phase == "failed" || restore.Problem != "" {
-		return restore, fmt.Errorf("%s volume %s%s: %s", verb, restore.Volume, ofReplicas(restore.Replicas), restore.Problem)
+		return restore, fmt.Errorf("%s volume %s%s: %s", verb, restore.Volume, control.OfReplicas(restore.Replicas), restore.Problem)
 	}
 	return restore, nil
 }

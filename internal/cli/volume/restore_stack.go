@@ -239,18 +239,18 @@ func backUpSource(ctx context.Context, a *cli.App, client *cli.Client, plan cont
 }
 
 func showStackPlan(w io.Writer, verb string, plan control.StackRestore, now time.Time) {
-	showPoint(w, plan.Point, now)
+	showStatements(w, plan.Point.Describe(now))
 	for _, v := range plan.Volumes {
-		name := v.Volume + ofReplicas(v.Replicas) + cli.Pick(v.Masked, " (masked)", "")
+		name := v.Volume + control.OfReplicas(v.Replicas) + cli.Pick(v.Masked, " (masked)", "")
 		if plan.NeedsBackup {
 			fmt.Fprintf(w, "%s %s from the current data of %s, which keeps running\n", verb, name, v.Source)
 			continue
 		}
 		from := copies.Copy{ID: v.Copy, Kind: copies.Kind(v.Kind)}.Describe() + cli.Pick(v.Source != v.Volume, " of "+v.Source, "")
-		age := cli.Pick(v.Kind == string(copies.Window), "as of "+formatMoment(*v.Taken, now), "taken "+cli.Ago(now, *v.Taken))
+		age := cli.Pick(v.Kind == string(copies.Window), "as of "+control.FormatMoment(*v.Taken, now), "taken "+cli.Ago(now, *v.Taken))
 		fmt.Fprintf(w, "%s %s on %s from %s, %s\n", verb, name, v.Node, from, age)
 		if plan.Point != nil && !v.New && v.Source == v.Volume {
-			fmt.Fprintln(w, writesSince(name, *v.Taken, now))
+			fmt.Fprintln(w, control.WritesSince(name, *v.Taken, now))
 		}
 	}
 	showSkipped(w, plan.Skipped)
@@ -274,7 +274,7 @@ func awaitStackRestore(ctx context.Context, a *cli.App, client *cli.Client, plan
 		restores, err := restoresOfStack(ctx, client, plan.Stack)
 		restores = slices.DeleteFunc(restores, func(r status.Restore) bool { return r.Set != plan.ID })
 		for _, r := range restores {
-			if name := r.Volume + ofReplicas(r.Replicas); r.Step != "" && r.Step != shown[name] {
+			if name := r.Volume + control.OfReplicas(r.Replicas); r.Step != "" && r.Step != shown[name] {
 				shown[name] = r.Step
 				fmt.Fprintf(a.Stderr, "%s: %s\n", name, r.Step)
 			}
@@ -300,7 +300,7 @@ func stackOutcome(plan control.StackRestore, restores []status.Restore) error {
 	failed := slices.DeleteFunc(slices.Clone(restores), func(r status.Restore) bool { return r.Phase != "failed" })
 	if len(failed) > 0 {
 		cause := failed[max(0, slices.IndexFunc(failed, func(r status.Restore) bool { return r.Failure != string(swarm.RestoreWithSet) }))]
-		err := fmt.Errorf("restore stack %s: volume %s%s: %s", plan.Stack, cause.Volume, ofReplicas(cause.Replicas), cause.Problem)
+		err := fmt.Errorf("restore stack %s: volume %s%s: %s", plan.Stack, cause.Volume, control.OfReplicas(cause.Replicas), cause.Problem)
 		if switched {
 			return fmt.Errorf("%w\nother volumes are restored, so the stack stays stopped; repeat the command, and then run `gitswarm start %s`\n%s",
 				err, plan.Stack, stackUndoAdvice(plan))
