@@ -71,7 +71,7 @@ var operations = []operation{
 	{1, withGit, "gitswarm canary promote {stack}"},
 	{1, withGit, "gitswarm approve PLAN"},
 	{2, anywhere, "gitswarm run {running} -- /busybox true"},
-	{4, withGit, "gitswarm release {released}:{version} --repo REPO --wait"},
+	{4, withGit, "gitswarm release {released}:{version} --repo REPO --downgrade --wait"},
 	{6, anywhere, "gitswarm var set {stack} PASSWORD={password} --wait"},
 	{2, anywhere, "gitswarm var set {stack} MODE={crash|ok} --wait"},
 	{3, anywhere, "gitswarm var set {tagged-stack} TAG={version} --wait"},
