@@ -100,6 +100,9 @@ func (w *world) run(in invocation) *command {
 	if c.is("volume failover") {
 		c.args = append(slices.Clone(c.args), "--timeout", w.pace.busy.String())
 	}
+	if c.is("rollback", "retry", "stack apply") {
+		w.awaitFirstWrites()
+	}
 	if c.is("backup download") {
 		os.Remove(c.flag("-o"))
 	}

@@ -90,11 +90,12 @@ func (w *world) eventuallyListed(k container) bool {
 	})
 }
 
-// awaitFirstWrites gives the nodes the moment that they need to report the last step's rows. In virtual time, a plan
-// or a push would otherwise be simultaneous with them.
+// awaitFirstWrites gives the nodes the moment that they need to report the last step's rows. In virtual time, the
+// admission of a change would otherwise be simultaneous with them.
 func (w *world) awaitFirstWrites() {
+	isOld := func(row string) bool { return time.Since(w.data.writtenAt[row]) >= w.pace.poll }
 	for _, k := range w.running {
-		if k.dir != "" && len(k.rows()) == 1 {
+		if k.dir != "" && len(k.rows()) > 0 && !slices.ContainsFunc(k.rows(), isOld) {
 			time.Sleep(w.pace.poll)
 			return
 		}
