@@ -186,6 +186,10 @@ var problemScenarios = map[status.Code]problemScenario{
 		undone := swarm.Ended{ID: 2, To: secondCommit, Phase: swarm.PhaseRolledBack, PreStart: []swarm.PreStartResult{{Step: "new.pre_start[0]"}}}
 		c.stack().History = append([]swarm.Ended{undone}, c.stack().History...)
 	}),
+	"migrations-held": always(func(c *problemCluster) {
+		hold := swarm.MigrationHold{Revision: c.stack().Head.Revision, Restore: "20270101-000000"}
+		c.stack().Restored = map[string]swarm.RestoreMark{"web": {At: c.ago(time.Minute), SkipPreStart: true, Hold: hold}}
+	}),
 	"rolled-back-manually": always(func(c *problemCluster) {
 		c.push(swarm.ProblemQuarantine)
 		c.stack().Quarantine = []swarm.Quarantined{{Content: secondCommit.Content, Revision: secondCommit.Revision, Why: swarm.ManualRollback}}

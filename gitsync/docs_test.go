@@ -32,7 +32,7 @@ func TestTheManualHasEveryKeyOfGitswarmYAML(t *testing.T) {
 	pullRequests, imageUpdates, _ := strings.Cut(pullRequests, "\n## image_updates\n")
 	imageUpdates, previews, _ := strings.Cut(imageUpdates, "\n## previews\n")
 	for _, part := range []struct{ text, unknown string }{
-		{environments, "environments: {a: {stacks: [{path: x, unknown: 1}]}}"},
+		{environments, "environments: {a: {stacks: [{unknown: 1}]}}"},
 		{networks, "networks: [{name: x, unknown: 1}]"},
 		{commitStatus, "commit_status: {unknown: 1}"},
 		{pullRequests, "pull_requests: {unknown: 1}"},

@@ -45,7 +45,6 @@ func FuzzLoad(f *testing.F) {
 			f.Add(attack.files, "", "")
 		}
 	}
-	table := keys.Of(Table())
 	f.Fuzz(func(t *testing.T, text, env, base string) {
 		tree := memory{}
 		tree.add("shop/compose.yaml", []byte(text))
@@ -53,7 +52,7 @@ func FuzzLoad(f *testing.F) {
 		tree.add("shop/base.yaml", []byte(base))
 		tree.add("base.yaml", []byte(base))
 		scratch := t.TempDir()
-		result, err := render(t.Context(), table, files.Confine(tree), Project{Dir: "shop"}, scratch)
+		result, err := renderInProcess(t.Context(), scratch, files.Confine(tree), Project{Dir: "shop"})
 		if err != nil {
 			t.Fatalf("%v", err)
 		}
@@ -79,7 +78,7 @@ func FuzzLoad(f *testing.F) {
 		if err := codec.DecodeStrict(data, &again); err != nil {
 			t.Fatal(err)
 		}
-		if left, _ := os.ReadDir(filepath.Dir(scratch)); len(left) > 1 {
+		if left, _ := os.ReadDir(scratch); len(left) > 0 {
 			t.Errorf("wrote beside its folder: %v", left)
 		}
 	})
