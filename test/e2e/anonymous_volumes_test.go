@@ -23,7 +23,7 @@ func TestImageVolumeKeepsItsDataUntilANamedVolumeTakesItOver(t *testing.T) {
 `, release, replicas)}
 	}
 	w := settled(t, stack(1, 1))
-	expect(t, "the warnings", w.run(0, "status", "shop"), "the old one stops before the new one starts")
+	expect(t, "the warnings", w.run(0, "status", "shop"), "the old container stops before the new one starts")
 	w.in("shop/db", "write", "/rows/note", "kept")
 	w.run(0, "restart", "shop", "--wait")
 	w.run(0, "stop", "shop")
