@@ -103,7 +103,7 @@ func (v *volumeStore) fill(ctx context.Context, im *image, target string, at pla
 
 	return v.withCopyOfImage(ctx, im, target, at.volume+".new", func(fresh string, files unwritten.Manifest) error {
 		used, err := v.hasUsers(ctx, at.volume)
-		if err != nil {
+		if err != nil || used && onlyResetsOwner(fresh, parent, name) {
 			return err
 		}
 		return unwritten.Change(filepath.Dir(at.volume), func(mark *unwritten.Manifest) error {
@@ -118,6 +118,15 @@ func (v *volumeStore) fill(ctx context.Context, im *image, target string, at pla
 			return unix.Renameat(unix.AT_FDCWD, fresh, int(parent.Fd()), name) // over an empty directory, which os.Rename refuses
 		})
 	})
+}
+
+// onlyResetsOwner reports whether an image's directory would do nothing to a place but return it to root. An entrypoint
+// has then given it to a server that may still be running, and that could no longer save when it stops.
+func onlyResetsOwner(fresh string, parent *os.File, name string) bool {
+	var inImage, current unix.Stat_t
+	entries, err := os.ReadDir(fresh)
+	err = errors.Join(err, unix.Stat(fresh, &inImage), unix.Fstatat(int(parent.Fd()), name, &current, unix.AT_SYMLINK_NOFOLLOW))
+	return err == nil && len(entries) == 0 && inImage.Uid == 0 && current.Uid != 0
 }
 
 // viewImageAt calls view with the directory that an image has at target, if there is one.

@@ -136,6 +136,23 @@ func TestAVolumeBeginsWithTheDataFromBeforeItsStackWasRenamed(t *testing.T) {
 	want(t, logOf(t, next.ID), "row")
 }
 
+// Redis saves its first file when it stops, which is after its successor was created.
+func TestAnEmptyVolumeKeepsTheOwnerThatItsServerGaveIt(t *testing.T) {
+	w := newWriter(t)
+	w.image, w.digest = push(t, "server:v1", v1.Config{Env: []string{"PATH=/bin"}}, entry{path: "store/", mode: 0o755})
+	if err := shared.runtime.Pull(t.Context(), w.image, w.digest, nil); err != nil {
+		t.Fatal(err)
+	}
+	volume := swarm.Mount{Kind: swarm.MountVolume, Source: "data", Target: "/store"}
+	old := w.next(oldSpec, "sleep 1000", volume)
+	start(t, old)
+	inside(t, old.ID, "chown 999 /store")
+	next := w.next(newSpec, "stat -c %u /store", volume)
+	start(t, next)
+	ended(t, next.ID)
+	want(t, logOf(t, next.ID), "999")
+}
+
 func TestACopyThatWasCutShortBeginsAnew(t *testing.T) {
 	w := newWriter(t)
 	old := w.next(oldSpec, "echo row > /store/rows")
