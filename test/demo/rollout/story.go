@@ -69,7 +69,7 @@ func (s *stage) roll(ctx context.Context) error {
 
 // fail pushes v3, which dies, and expects to be back on v2.
 func (s *stage) fail(ctx context.Context) error {
-	s.Say("act 3: push v3, which exits 3 after 2 s; it must affect at most one replica and be rolled back")
+	s.Say("act 3: push v3, which exits 3 after 2 s; it must replace no replica and be rolled back")
 	before, err := s.healthyTasks(ctx)
 	if err != nil {
 		return err
@@ -92,8 +92,8 @@ func (s *stage) fail(ctx context.Context) error {
 		}
 	}
 	s.Say("%d of 3 replicas were unaffected", kept)
-	if kept != 2 {
-		return fmt.Errorf("%d replicas were unaffected, want 2: before %v, after %v", kept, before, after)
+	if kept != 3 {
+		return fmt.Errorf("%d replicas were unaffected, want 3: before %v, after %v", kept, before, after)
 	}
 	if err := s.answers(ctx, "v2", 3); err != nil {
 		return err
