@@ -446,7 +446,8 @@ func TestASiteMovesBetweenSourcesOfOneBranch(t *testing.T) {
 	s.requireSite()
 	s.push(map[string]string{"first/shop/compose.yaml": plain, "second/next/compose.yaml": site})
 	s.siteIsAt("next/app")
-	s.healthy("next") // its rollout ends once the node could have reported the new port as closed
+	// The rollout ends once the node could have reported the new port as closed.
+	s.healthy("next")
 	s.push(map[string]string{"first/shop/compose.yaml": site, "second/next/compose.yaml": plain}) // either source may fetch first
 	s.siteIsAt("shop/app")
 }
