@@ -55,7 +55,7 @@ func (w *world) runsService(k container, service string) bool {
 }
 
 // checkBudget verifies that each member that stopped during the step did so while all others served.
-func (w *world) checkBudget() {
+func (w *world) checkBudget(stops []event) {
 	before := maps.Clone(w.groups)
 	for _, k := range w.running {
 		w.groups[k.service()] = k.group()
@@ -76,7 +76,7 @@ func (w *world) checkBudget() {
 		}
 		return size
 	}
-	for _, stop := range w.cluster.stops() {
+	for _, stop := range stops {
 		unplanned := w.label == "restart-daemon" || !slices.Contains(w.nodes, stop.node)
 		replaced := slices.ContainsFunc(stop.others, func(k container) bool { return k.replica() == stop.replica() })
 		st := w.stack(stop.stack())

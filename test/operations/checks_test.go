@@ -14,6 +14,7 @@ import (
 func (w *world) check(c *command) {
 	for _, s := range w.cluster.starts() {
 		w.checkWriters(s)
+		w.checkWorker(s)
 		w.checkPolicy(s, c)
 		w.checkMigrationHold(s)
 		w.checkAuthors(s.container, s.found)
@@ -21,7 +22,11 @@ func (w *world) check(c *command) {
 	w.expireWriters()
 	w.checkOverlap()
 	w.checkProgress()
-	w.checkBudget()
+	stops := w.cluster.stops()
+	for _, stop := range stops {
+		w.checkServer(stop)
+	}
+	w.checkBudget(slices.DeleteFunc(stops, func(stop event) bool { return stop.group() == "" }))
 	w.checkSpread()
 	w.checkDomains()
 	w.checkOutcomes()

@@ -31,7 +31,7 @@ type cluster interface {
 	containers() []container
 	// starts returns what ran at the moment of each container's start since the last call.
 	starts() []event
-	// stops returns the members of quorum groups that have stopped serving since the last call, each
+	// stops returns the containers that have stopped serving since the last call, each
 	// with the containers that served at that moment.
 	stops() []event
 	// previewStarts returns the containers with data that previews have started since the last call, and

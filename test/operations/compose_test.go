@@ -16,6 +16,7 @@ const suffix = "${SUFFIX:-}"
 // files renders a repository that production may deploy.
 func (w *world) files(r repository) map[string]string {
 	w.noteNames(r)
+	w.noteRoles(r)
 	return w.render(r)
 }
 
@@ -28,7 +29,7 @@ func (w *world) noteNames(r repository) {
 func (w *world) render(r repository) map[string]string {
 	files := map[string]string{}
 	for name, st := range r.stacks {
-		files[name+"/compose.yaml"] = w.compose(name, st, r.generates)
+		files[name+"/compose.yaml"] = w.compose(r, name)
 		override := ""
 		for _, serviceName := range sortedKeys(st.services) {
 			s := st.services[serviceName]
@@ -108,7 +109,8 @@ func environments(r repository) string {
 type object = map[string]any
 
 // compose renders a stack. The variables SERVICE and IDENTITY identify the containers of each service.
-func (w *world) compose(name string, st stack, generates bool) string {
+func (w *world) compose(r repository, name string) string {
+	st := r.stacks[name]
 	top := map[string]object{"volumes": {}, "secrets": {}, "networks": {}, "x-gitswarm": {}}
 	if st.was != "" {
 		top["x-gitswarm"]["was"] = st.was + suffix
@@ -119,7 +121,7 @@ func (w *world) compose(name string, st stack, generates bool) string {
 		keys := serviceKeys(name, serviceName, s, top)
 		keys["volumes"] = mounts(st, s, top["volumes"])
 		migrationKeys(name, st, s, keys)
-		if generates {
+		if r.generates {
 			top["x-gitswarm"]["generate"] = object{generatedName: object{}}
 			keys["environment"].(object)[generatedName] = "${" + generatedName + "}"
 		}
@@ -142,6 +144,9 @@ func (w *world) compose(name string, st stack, generates bool) string {
 			keys["image"] = w.image(s.imageName(), "${TAG:-"+s["tag"]+"}")
 		default:
 			keys["image"] = w.image(s.imageName(), s["tag"])
+		}
+		if r.plain {
+			plainKeys(s, keys)
 		}
 		text += "  " + serviceName + ":\n" + yaml("    ", keys)
 		if s.has("cron") {

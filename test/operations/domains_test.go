@@ -136,7 +136,12 @@ func (w *world) checkRequests(domain, service string) {
 		s := o.service(receiver)
 		return o.stack(stackOf(receiver)).Stopped != nil || s.Scaled && s.Replicas.Of == 0
 	}
-	if w.applies("requests", skipIf(!slices.Contains(rollingSteps, w.label) && !w.isPreviewStep(), "the step is not a rolling update"),
+	rolls := slices.Contains(rollingSteps, w.label) || w.isPreviewStep()
+	if w.label == "rollback" {
+		now, _ := w.answer(domain)
+		rolls = now == service
+	}
+	if w.applies("requests", skipIf(!rolls, "the step is not a rolling update"),
 		skipIf(w.withdrawn[domain], "a commit removed the domain"), w.before.skipUnlessAtRest(stackOf(service)),
 		skipIf(switchedOff(w.before), "the user stopped the receiver"),
 		skipIf(w.overlap != nil, "another command ran meanwhile"), w.skipUnlessPlaceable(),

@@ -109,7 +109,7 @@ func (g *generator) chooseDelivery() {
 
 // addSite adds a service with a domain to the first commit.
 func (g *generator) addSite() {
-	if g.forge == nil || !g.chance(70) && g.previews == nil {
+	if !g.tree.plain && (g.forge == nil || !g.chance(70) && g.previews == nil) {
 		return
 	}
 	line := "edit add {shop|site}/app{n} web domain=www"

@@ -194,6 +194,7 @@ func generate(w *world, seed uint64, steps int) {
 	g.chooseCopies()
 	g.chooseMounts()
 	g.chooseHistory(seed)
+	g.choosePlain(seed)
 	g.begin()
 	g.makeCopies()
 	g.releaseData()
@@ -280,6 +281,7 @@ func (g *generator) begin() {
 	}
 	g.addReplicas()
 	g.addSite()
+	g.addPortServer()
 	g.step("commit")
 	g.step(g.addSource())
 	if g.chance(50) && !g.done() {
@@ -404,6 +406,8 @@ func (g *generator) value(kind string) string {
 		list = g.fromServices(kind)
 	case "replicated", "member", "copy", "move", "member-volume", "crowded":
 		list = g.fromReplicas(kind)
+	case "port-server", "plain-worker":
+		list = g.fromRoles(kind)
 	case "mount", "server", "second-server", "sharer":
 		list = g.fromMounts(kind)
 	case "preview", "preview-stack", "closed-pull", "released-in-preview", "built":

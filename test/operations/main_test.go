@@ -30,6 +30,7 @@ var (
 	seededFlag    = flag.Bool("seeded", false, "like -previews, and the previews start with the data of production")
 	copiesFlag    = flag.Bool("copies", false, "let nodes die and return, and restore their data, in every sequence")
 	mountsFlag    = flag.Bool("mounts", false, "mount data in other ways than by name in every sequence that can")
+	plainFlag     = flag.Bool("plain", false, "leave deploy and healthcheck out of every sequence that can")
 	scriptFlag    = flag.String("script", "", "run the scripts that match this pattern instead of seeds")
 	shrinkFlag    = flag.Int("shrink", 80, "how many shorter scripts to try for each kind of failure")
 	jobsFlag      = flag.Int("jobs", 3, "sequences that run at once")

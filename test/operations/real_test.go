@@ -117,7 +117,7 @@ func (c *realCluster) watch(ctx context.Context) {
 	for ; ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
 		now := c.containers()
 		for _, k := range before {
-			if k.group() != "" && !slices.ContainsFunc(now, func(other container) bool { return other.id == k.id }) {
+			if !slices.ContainsFunc(now, func(other container) bool { return other.id == k.id }) {
 				// The first scan may have passed a member just before it began to serve.
 				c.recordStop(k, slices.Concat(now, c.containers()))
 			}

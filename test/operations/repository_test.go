@@ -79,6 +79,7 @@ type repository struct {
 	staging   bool      // each stack also runs in a second environment, with stagingSuffix
 	closed    bool      // the deployment window
 	generates bool      // each stack has a generated variable
+	plain     bool      // no service has a healthcheck, or deploy unless an attribute needs it
 	data      bool      // previews start with the data of production
 	readme    string    // belongs to no stack
 	after     [2]string // the first stack is deployed after the second; only in pull requests
@@ -159,6 +160,8 @@ func (r *repository) edit(verb, target string, words []string) {
 		r.listed, r.staging = true, target == "on"
 	case verb == "data":
 		r.data = target == "on"
+	case verb == "plain":
+		r.plain = target == "on"
 	case verb == "generate":
 		r.generates = target == "on"
 	case verb == "after" && r.listed && len(words) > 0 && words[0] != target:

@@ -168,7 +168,8 @@ func (n *simulatedNode) behave(c runtime.Container) agenttest.Behaviour {
 		return agenttest.Behaviour{Exits: true, After: after, Code: 1, Probe: func(int) (int, string) { return 1, "" }}
 	}
 	ready := time.Now()
-	if k.group() != "" || k.env["WEB"] != "" {
+	// A simulated container has no sockets, so without a health check its node takes it for ready at once.
+	if (k.group() != "" || k.env["WEB"] != "") && c.Spec.Health != nil {
 		ready = ready.Add(time.Second)
 	}
 	if onCopy := strings.Contains(k.id, ".run."); !k.oneOff && !onCopy { // no client reaches a restored or opened copy
@@ -264,7 +265,7 @@ func (n *simulatedNode) endService(id swarm.TaskID) {
 	before := n.cluster.serving()
 	n.cluster.readyAt.Delete(string(id))
 	for _, c := range before {
-		if c.id == string(id) && c.group() != "" {
+		if c.id == string(id) {
 			n.cluster.recordStop(c, n.cluster.serving())
 		}
 	}

@@ -26,7 +26,7 @@ var checkNames = []string{
 	"preview status", "preview url", "preview wake", "production", "generated",
 	"list of seeds", "mask", "preview migration", "preview reset", "preview seed", "quoted rows", "rehearsal seed",
 	"rehearsal result", "seed expiry", "seed grant", "seed in production", "seed leftovers", "seed reuse",
-	"migration hold", "only named", "second rollback",
+	"migration hold", "only named", "second rollback", "start first", "worker",
 }
 
 // An exemption is the reason why a check cannot be applied, or "".

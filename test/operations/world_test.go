@@ -47,6 +47,7 @@ type world struct {
 	previous   repository            // the commit before git
 	commits    map[string]repository // by ID
 	names      map[string][]string   // all STACK/NAMEs that a service has had, by its id
+	roles      map[string]role       // likewise
 	ciphertext string
 
 	observation             // after the last step
@@ -122,6 +123,7 @@ func newWorld(c cluster, dir, header string, p pace) *world {
 		losses: map[string]int{}, zones: map[string]string{}, groups: map[string]string{}, checks: checkCounts{}, stoppedHealthy: map[string]bool{},
 		parents: map[string]string{}, outcomes: map[string]string{}, planned: map[string]stack{},
 		buckets: map[string]*bucket{}, targets: map[string]bool{}, dataGrants: map[string]bool{}, storedAs: map[string]string{},
+		roles:       map[string]role{},
 		nodeBackups: map[string][]string{}, withdrawn: map[string]bool{}, managers: managersOf(header), visitor: startVisitor(c, nil, nil),
 	}
 	w.nodes, w.local = parseHeader(header)
