@@ -155,6 +155,7 @@ func (w *world) seedListDifference() string {
 
 // checkSeeds judges what has happened since the last rest, and what is on the disks now.
 func (w *world) checkSeeds(view previewView) {
+	w.noteRolledBackOffers()
 	w.noteOffers()
 	for _, c := range w.previews.started {
 		w.checkReleased(c.service(), c.preview(), c.found)

@@ -168,6 +168,21 @@ func (w *world) noteOffers() {
 	w.previews.moments = append(w.previews.moments, now)
 }
 
+// noteRolledBackOffers adds the moment at which production ran the commits that this step has rolled back.
+func (w *world) noteRolledBackOffers() {
+	atRest, found := w.status.Stacks, false
+	w.status.Stacks = slices.Clone(atRest)
+	for i, st := range atRest {
+		if st.Rollout != nil && st.Rollout.Phase == "rolled-back" && !w.isUnchanged(st.Name) {
+			w.status.Stacks[i].Running, found = st.Accepted, true
+		}
+	}
+	if found {
+		w.noteOffers()
+	}
+	w.status.Stacks = atRest
+}
+
 // newestBackups returns the backups that may be the newest usable one of each volume, by its name on disk.
 func (w *world) newestBackups() map[string]copyList {
 	var stored []storedCopy
