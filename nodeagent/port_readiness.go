@@ -34,6 +34,8 @@ type portCheck struct {
 	all      bool // the container is ready only once every port is open
 	optional bool // see swarm.Startup.OptionalPorts
 	awaited  bool // see swarm.Startup.AwaitsPorts
+
+	closedBefore []uint16 // see swarm.Startup.ClosedBefore
 }
 
 // portCheck returns the check for the task's current ports and routes. It is empty if there are none.
@@ -46,27 +48,32 @@ func (w *worker) portCheck() (c portCheck) {
 	if w.task.Run || w.task.Job || w.spec == nil || w.endpoint.NetNS == "" {
 		return c
 	}
-	c.all, c.optional = w.task.TakesPorts, w.task.Startup.OptionalPorts // Docker serves the ports until all are open
-	c.awaited = w.task.Startup.AwaitsPorts
-	c.published = slices.Clone(w.spec.HostPorts)
+	startup := w.task.Startup
+	c.all, c.optional = w.task.TakesPorts, startup.OptionalPorts // Docker serves the ports until all are open
+	c.awaited, c.closedBefore = startup.AwaitsPorts, startup.ClosedBefore.Ports()
+	c.published = slices.Concat(w.spec.HostPorts, startup.Ports)
+	routed := startup.RoutePorts
 	if at, found := findService(services, w.task.Service); found {
 		c.published = append(c.published, services[at].Ports...)
-		if w.spec.Health == nil {
-			c.routed = routedPorts(&services[at], w.id)
+		routed = slices.Concat(routed, routedPorts(&services[at], w.id))
+	}
+	if w.spec.Health == nil {
+		for _, port := range routed {
+			c.routed = append(c.routed, swarm.Port{Target: port})
 		}
 	}
 	c.published = slices.DeleteFunc(c.published, func(p swarm.Port) bool { return p.Protocol == swarm.SCTP || p.Target == 0 })
 	return c
 }
 
-func routedPorts(service *swarm.AssignedService, task swarm.TaskID) (ports []swarm.Port) {
+func routedPorts(service *swarm.AssignedService, task swarm.TaskID) (ports []uint16) {
 	var own swarm.Backend // a task of an older revision keeps its ports
 	if at := slices.IndexFunc(service.Others, func(b swarm.Backend) bool { return b.Task == task }); at >= 0 {
 		own = service.Others[at]
 	}
 	for _, route := range service.Routes {
 		if port := own.PortOf(route).Port; port != 0 {
-			ports = append(ports, swarm.Port{Target: port})
+			ports = append(ports, port)
 		}
 	}
 	return ports
@@ -148,9 +155,12 @@ func (c portCheck) state(sockets []swarm.Port, unchecked, mayWait bool, age time
 	timedOut := func() string {
 		return fmt.Sprintf("did not listen on port %d within %s", ports[0].Target, listenTimeout)
 	}
+	openedBefore := func(p swarm.Port) bool { return !slices.Contains(c.closedBefore, p.Target) }
+	mustListen := c.awaited && slices.ContainsFunc(required, openedBefore)
+	waitIsOver := unchecked && (!waits || age > listenTimeout)
 	switch {
-	case allClosed && unchecked && !c.awaited && (!waits || age > listenTimeout):
-		return portState{unheard: timedOut(), closed: c.closed(sockets, c.required(c.published))}
+	case allClosed && waitIsOver && !mustListen:
+		return portState{unheard: timedOut(), closed: c.closed(sockets, required)}
 	case allClosed && waits:
 		closed := c.closed(sockets, required)
 		state := portState{silent: closed.String()}

@@ -32,21 +32,26 @@ func TestPortCheckJudgesSockets(t *testing.T) {
 		checked bool
 		want    portState
 	}{
-		"open":              {check: portCheck{published: tcp(80)}, sockets: web},
-		"closed":            {check: portCheck{published: tcp(80)}, want: unused},
-		"a closed route":    {check: portCheck{routed: tcp(80)}, want: unused},
-		"wrong protocol":    {check: portCheck{published: tcp(80)}, sockets: socket("", 80, swarm.UDP), want: unused},
-		"only UDP is open":  {check: portCheck{published: append(tcp(80), udp)}, sockets: dns, want: unused},
-		"loopback":          {check: portCheck{published: tcp(80)}, sockets: socket("127.0.0.1", 80, swarm.TCP), want: loopback},
-		"IPv6 loopback":     {check: portCheck{published: tcp(80)}, sockets: socket("::1", 80, swarm.TCP), want: loopback},
-		"one of two":        {check: portCheck{published: tcp(80, 81)}, sockets: web, want: portState{closed: swarm.ClosedPorts{Unused: "81"}}},
-		"a health check":    {check: portCheck{published: tcp(80)}, checked: true, want: portState{closed: unused.closed}},
-		"UDP is optional":   {check: portCheck{published: append(tcp(80), udp)}, sockets: web},
-		"UDP alone":         {check: portCheck{published: []swarm.Port{udp}}, want: portState{unheard: "did not listen on port 53 within 10s"}},
-		"both protocols":    {check: portCheck{published: append(tcp(53), udp)}, sockets: dns},
-		"a range":           {check: portCheck{published: tcp(80, 3000, 3001, 3002, 3003, 3004)}, sockets: web},
-		"a sidecar's port":  {check: portCheck{published: tcp(80), optional: true}, want: portState{unheard: "did not listen on port 80 within 10s"}},
-		"taken from Docker": {check: portCheck{published: tcp(80, 81), all: true}, sockets: web, want: portState{silent: "is not listening on port 81 yet, which Docker still publishes"}},
+		"open":             {check: portCheck{published: tcp(80)}, sockets: web},
+		"closed":           {check: portCheck{published: tcp(80)}, want: unused},
+		"a closed route":   {check: portCheck{routed: tcp(80)}, want: unused},
+		"wrong protocol":   {check: portCheck{published: tcp(80)}, sockets: socket("", 80, swarm.UDP), want: unused},
+		"only UDP is open": {check: portCheck{published: append(tcp(80), udp)}, sockets: dns, want: unused},
+		"loopback":         {check: portCheck{published: tcp(80)}, sockets: socket("127.0.0.1", 80, swarm.TCP), want: loopback},
+		"IPv6 loopback":    {check: portCheck{published: tcp(80)}, sockets: socket("::1", 80, swarm.TCP), want: loopback},
+		"one of two":       {check: portCheck{published: tcp(80, 81)}, sockets: web, want: portState{closed: swarm.ClosedPorts{Unused: "81"}}},
+		"a health check":   {check: portCheck{published: tcp(80)}, checked: true, want: portState{closed: unused.closed}},
+		"UDP is optional":  {check: portCheck{published: append(tcp(80), udp)}, sockets: web},
+		"UDP alone":        {check: portCheck{published: []swarm.Port{udp}}, want: portState{unheard: "did not listen on port 53 within 10s"}},
+		"both protocols":   {check: portCheck{published: append(tcp(53), udp)}, sockets: dns},
+		"a range":          {check: portCheck{published: tcp(80, 3000, 3001, 3002, 3003, 3004)}, sockets: web},
+		"a sidecar's port": {check: portCheck{published: tcp(80), optional: true}, want: portState{unheard: "did not listen on port 80 within 10s"}},
+		"closed before": {
+			check: portCheck{routed: tcp(80), closedBefore: []uint16{80}},
+			want:  portState{unheard: "did not listen on port 80 within 10s", closed: unused.closed},
+		},
+		"another was closed": {check: portCheck{routed: tcp(80), closedBefore: []uint16{81}}, want: unused},
+		"taken from Docker":  {check: portCheck{published: tcp(80, 81), all: true}, sockets: web, want: portState{silent: "is not listening on port 81 yet, which Docker still publishes"}},
 	} {
 		c.check.awaited = true
 		if got := c.check.state(c.sockets, !c.checked, true, time.Minute); got != c.want {

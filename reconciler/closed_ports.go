@@ -9,8 +9,8 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// Nodes report the ports on which a container does not listen. A rollout waits for those, whatever the health
-// check says, and fails if they stay closed.
+// Nodes report the ports on which a container does not listen. A rollout waits for those, even if the health
+// check passes, and fails if they stay closed.
 
 const (
 	// startupFactor times the startup of a replica's last version is not yet suspicious.
@@ -21,11 +21,7 @@ const (
 )
 
 // leadsTo reports whether a service sends clients to a port of its containers.
-func leadsTo(def *swarm.Service, port uint16) bool {
-	targets := func(p swarm.Port) bool { return p.Target == port }
-	return slices.ContainsFunc(def.Ports, targets) || slices.ContainsFunc(def.Task.HostPorts, targets) ||
-		slices.ContainsFunc(def.Routes, func(r swarm.Route) bool { return r.Port == port })
-}
+func leadsTo(def *swarm.Service, port uint16) bool { return slices.Contains(def.ClientPorts(), port) }
 
 // closedPorts returns the closed ports of a task that the rollout waits for. Those that the healthy revision
 // did not open either are not its fault.

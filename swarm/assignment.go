@@ -98,6 +98,11 @@ type Startup struct {
 	OptionalPorts bool `cbor:"500,keyasint,omitempty" json:",omitempty"`
 	// AwaitsPorts is that of the service. Without it, a container that does not listen is healthy after a timeout.
 	AwaitsPorts bool `cbor:"501,keyasint,omitempty" json:",omitempty"`
+	// ClosedBefore has the ports that the service's last healthy container did not open either.
+	ClosedBefore PortSet `cbor:"502,keyasint,omitempty" json:",omitempty"`
+	// Ports and RoutePorts are those of a new version, whose service may have yet to take them over from another.
+	Ports      []Port   `cbor:"503,keyasint,omitempty" json:",omitempty"`
+	RoutePorts []uint16 `cbor:"504,keyasint,omitempty" json:",omitempty"`
 }
 
 // AssignedNetwork is a network that a node must have.

@@ -39,6 +39,25 @@ func (c ClosedPorts) String() string {
 	return ""
 }
 
+// ClientPorts returns the ports of the service's containers to which its published ports and routes lead.
+func (s *Service) ClientPorts() []uint16 {
+	ports := s.RoutePorts()
+	for _, port := range slices.Concat(s.Ports, s.Task.HostPorts) {
+		ports = append(ports, port.Target)
+	}
+	return ports
+}
+
+// RoutePorts returns the ports of the service's containers to which its routes lead.
+func (s *Service) RoutePorts() (ports []uint16) {
+	for _, route := range s.Routes {
+		if route.Port != 0 {
+			ports = append(ports, route.Port)
+		}
+	}
+	return ports
+}
+
 // PortSet lists port numbers in ascending order: "80, 443". It is a string so that statuses stay comparable.
 type PortSet string
 

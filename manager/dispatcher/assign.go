@@ -82,7 +82,7 @@ func newStackParts(view cluster, stack swarm.StackName, facts func(swarm.Digest)
 	record, _ := view.Stack(stack)
 	tasks, runs := swarm.SplitRuns(view.Tasks(stack))
 	down, away := downNodes(view, tasks), map[swarm.TaskID]bool(nil)
-	serving := servingTasks(tasks, down)
+	serving, closed := servingTasks(tasks, down), closedBefore(tasks)
 	if fixed {
 		away = offline(tasks, down)
 	}
@@ -108,6 +108,7 @@ func newStackParts(view cluster, stack swarm.StackName, facts func(swarm.Digest)
 		}
 		told.TakesPorts, told.GivesPorts = record.TakesPorts(), record.GivesPorts()
 		told.LogOwner, told.Startup.Generation = record.LogOwner(), task.Generation
+		told.Startup.ClosedBefore = closed[task.Service]
 		if told.NeedsFiles {
 			told.Startup.DataChange = task.DataChange
 		}

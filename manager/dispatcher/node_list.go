@@ -164,6 +164,7 @@ func withoutDefaultsFields(part swarm.Assignment) swarm.Assignment {
 		task := &part.Tasks[i]
 		task.Startup.Required, task.Database, task.Implicit = nil, swarm.DatabaseImage{}, nil
 		task.Startup.OptionalPorts, task.Startup.AwaitsPorts = false, false
+		task.Startup.ClosedBefore, task.Startup.Ports, task.Startup.RoutePorts = "", nil, nil
 	}
 	return part
 }

@@ -25,6 +25,7 @@ type serviceSummary struct {
 	depth     int // see swarm.AssignedTask.Depth
 	dependsOn []swarm.Dependency
 	startup   swarm.Startup
+	ports     []uint16 // see swarm.Service.ClientPorts
 	hostDirs  []swarm.Mount
 	needed    []swarm.Mount // see hostdir.Needed
 	database  swarm.DatabaseImage
@@ -51,11 +52,12 @@ func (c *revisionCache) load(ctx context.Context, blobs Blobs, content swarm.Dig
 	for _, service := range stack.Services {
 		startup := startupOf(&service, awaited[service.Name])
 		startup.OptionalPorts, startup.AwaitsPorts = hasOptionalPorts(&stack, &service), service.AwaitsPorts
+		startup.Ports, startup.RoutePorts = service.Ports, service.RoutePorts()
 		services = append(services, serviceSummary{
 			name: service.Name, spec: service.Spec, manifest: service.Task.Manifest, startup: startup,
 			depth: depthOf(&stack, service.Name, depths), dependsOn: service.DependsOn, hostDirs: hostdir.Mounts(&service),
 			needed:   hostdir.Needed(&stack, &service),
-			database: dbserver.ImageOf(&service),
+			database: dbserver.ImageOf(&service), ports: service.ClientPorts(),
 		})
 	}
 
@@ -101,12 +103,12 @@ func (d *Dispatcher) withDepths(ctx context.Context, view *store.View, stack swa
 			task := &tasks[i]
 			service, found := byName[task.Service.Name()]
 			task.Depth, task.DependsOn = service.depth, service.dependsOn
-			if former := formerByName[task.Service.Name()]; !found || service.spec != task.Spec && former.spec == task.Spec {
+			former := formerByName[task.Service.Name()]
+			if !found || service.spec != task.Spec && former.spec == task.Spec {
 				service = former
 			}
 			if !task.Run && !task.Job {
-				service.startup.Generation, service.startup.DataChange = task.Startup.Generation, task.Startup.DataChange
-				task.Startup = service.startup
+				task.Startup = completeStartup(task, service, former)
 			}
 			if !task.ID.IsPreStart() { // a step may have another image
 				task.Database = service.database

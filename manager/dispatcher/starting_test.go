@@ -3,6 +3,7 @@ package dispatcher
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -49,6 +50,38 @@ func TestReplacementWithClosedPortsGetsNoTrafficDespiteItsHealthCheck(t *testing
 		service := newStackParts(oneStack{old, next}, "shop", func(swarm.Digest) Facts { return Facts{Checked: true} }).services[0]
 		if len(service.Backends) != want || service.Backends[0].Task != old.ID {
 			t.Errorf("with %+v, the backends are %+v", closed, service.Backends)
+		}
+	}
+}
+
+func TestOnlyPortsOfTheHealthyRevisionCountAsClosedBefore(t *testing.T) {
+	status := func(second int64, closed swarm.PortSet) swarm.TaskStatus {
+		return swarm.TaskStatus{Healthy: time.Unix(second, 0), Closed: swarm.ClosedPorts{Unused: closed}}
+	}
+	closed := closedBefore([]swarm.Task{
+		{Service: "shop/web", Status: status(2, "80, 81")},
+		{Service: "shop/web", Status: swarm.TaskStatus{Closed: swarm.ClosedPorts{Unused: "82"}}},
+		{Service: "shop/api", Status: status(2, "")},
+		{Service: "shop/api", Status: status(1, "80")},
+	})
+	if closed["shop/api"] != "" {
+		t.Errorf("api has listened since, but its closed ports are %q", closed["shop/api"])
+	}
+	task := swarm.AssignedTask{Startup: swarm.Startup{ClosedBefore: closed["shop/web"]}}
+	if got := completeStartup(&task, serviceSummary{}, serviceSummary{ports: []uint16{80, 82}}).ClosedBefore; got != "80" {
+		t.Errorf("the closed ports of web are %q, want 80", got)
+	}
+}
+
+func TestOnlyANewVersionIsCheckedForPortsThatItsServiceLacks(t *testing.T) {
+	accepted := serviceSummary{spec: "new", startup: swarm.Startup{Ports: []swarm.Port{{Target: 80}}}}
+	for _, c := range []struct {
+		task, healthy swarm.Digest
+		want          int
+	}{{"new", "", 1}, {"new", "old", 1}, {"new", "new", 0}, {"superseded", "old", 0}} {
+		startup := completeStartup(&swarm.AssignedTask{Spec: c.task}, accepted, serviceSummary{spec: c.healthy})
+		if len(startup.Ports) != c.want {
+			t.Errorf("%+v: the ports are %v", c, startup.Ports)
 		}
 	}
 }

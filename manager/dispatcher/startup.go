@@ -3,6 +3,7 @@ package dispatcher
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/gitswarm/gitswarm/reconciler"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -46,6 +47,36 @@ func startupOf(service *swarm.Service, awaited bool) swarm.Startup {
 		startup.Deadline = cmp.Or(service.Deadline, reconciler.DefaultDeadline)
 	}
 	return startup
+}
+
+// completeStartup adds to what is known from a task's record what follows from its revision and the healthy one.
+func completeStartup(task *swarm.AssignedTask, service, healthy serviceSummary) swarm.Startup {
+	startup := service.startup
+	startup.Generation, startup.DataChange = task.Startup.Generation, task.Startup.DataChange
+	if task.Spec == healthy.spec || task.Spec != service.spec { // its ports are those of the endpoint
+		startup.Ports, startup.RoutePorts = nil, nil
+	}
+	// A container is also checked for the ports that only the next revision uses.
+	isNew := func(port uint16) bool { return !slices.Contains(healthy.ports, port) }
+	if closed := task.Startup.ClosedBefore; closed != "" {
+		startup.ClosedBefore = swarm.NewPortSet(slices.DeleteFunc(closed.Ports(), isNew))
+	}
+	return startup
+}
+
+// closedBefore returns, by service, the closed ports of the task that became healthy last.
+func closedBefore(tasks []swarm.Task) map[swarm.ServiceID]swarm.PortSet {
+	if !slices.ContainsFunc(tasks, func(t swarm.Task) bool { return !t.Status.Closed.None() }) {
+		return nil
+	}
+	closed, newest := make(map[swarm.ServiceID]swarm.PortSet), make(map[swarm.ServiceID]time.Time)
+	for i := range tasks {
+		if t := &tasks[i]; t.Status.Healthy.After(newest[t.Service]) {
+			ports := slices.Concat(t.Status.Closed.Unused.Ports(), t.Status.Closed.Loopback.Ports())
+			closed[t.Service], newest[t.Service] = swarm.NewPortSet(ports), t.Status.Healthy
+		}
+	}
+	return closed
 }
 
 // hasOptionalPorts returns Startup.OptionalPorts. A sidecar starts after the service whose network it shares, so

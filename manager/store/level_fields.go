@@ -511,7 +511,10 @@ var since = sync.OnceValue(func() map[string]int {
 
 		fieldOf[swarm.Service]("AwaitsPorts"):   swarm.DefaultsLevel,
 		fieldOf[swarm.Startup]("AwaitsPorts"):   swarm.DefaultsLevel,
+		fieldOf[swarm.Startup]("ClosedBefore"):  swarm.DefaultsLevel,
 		fieldOf[swarm.Startup]("OptionalPorts"): swarm.DefaultsLevel,
+		fieldOf[swarm.Startup]("Ports"):         swarm.DefaultsLevel,
+		fieldOf[swarm.Startup]("RoutePorts"):    swarm.DefaultsLevel,
 		fieldOf[swarm.TaskStatus]("Closed"):     swarm.DefaultsLevel,
 
 		fieldOf[swarm.Mount]("Repository"):  swarm.DefaultsLevel,
