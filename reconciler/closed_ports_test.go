@@ -74,3 +74,20 @@ func TestRolloutWaitsForPortsAndFailsIfTheyStayClosed(t *testing.T) {
 		})
 	}
 }
+
+func TestFailedFirstDeploymentsWithAClosedPortAreNotRetried(t *testing.T) {
+	s := newSite()
+	for _, version := range []string{"bad", "bad2"} {
+		s.accept("v", parseStack(t, "web image=web:1 publish=80 default_order env="+version))
+		before := s.record.Rollout.ID
+		for range 600 {
+			for _, task := range s.tasks {
+				task.Status.Closed = swarm.ClosedPorts{Unused: "80"}
+			}
+			s.tick()
+		}
+		if r := s.record.Rollout; r.Phase != swarm.PhaseFailed || r.ID > before+1 {
+			t.Fatalf("%s: rollout %d is %s:\n%s", version, r.ID, r.Phase, &s.out)
+		}
+	}
+}

@@ -132,7 +132,7 @@ func (s *judgement) defersReplacement(st *replica) bool {
 		return false
 	}
 	if keeper := s.keeper(st, goal); keeper != nil {
-		return keeper.healthy() && s.passedMonitor(sv, keeper)
+		return keeper.healthy() && closedPorts(sv, keeper).None() && s.passedMonitor(sv, keeper)
 	}
 	last := st.newest(func(t *task) bool { return s.same(t, goal) })
 	return last != nil && last.asked()
