@@ -53,7 +53,7 @@ func (s *judgement) proven(sv *service, t *task) (bool, time.Time) {
 	if !t.healthy() || t.Reloads() || t.Status.Incomplete != "" { // only an operator can accept incomplete data
 		return false, time.Time{}
 	}
-	until := s.since(later(t.Status.Healthy, t.Status.Reloaded)).Add(sv.policy().Monitor)
+	until := s.monitoredUntil(sv, t)
 	a := s.analysis(sv)
 	if a != nil && slices.Contains(a.Admitted, t.ID) { // the first period was its warm-up
 		until = until.Add(sv.policy().Monitor)
@@ -62,6 +62,18 @@ func (s *judgement) proven(sv *service, t *task) (bool, time.Time) {
 	keepsOld := !closedPorts(sv, t).None() && s.hasOldVersion(sv) // otherwise, the port may open once dependents run
 	held := keepsOld || s.awaitsResponses(sv) || a != nil && (a.Weight > 0 || s.inconclusive(sv, a, until))
 	return !held && !s.now.Before(until), until
+}
+
+// monitoredUntil returns the end of a healthy task's monitor period. The first `up` has none, because there is
+// nothing to roll back to. It ends at once, so that the next one can roll back to it.
+func (s *situation) monitoredUntil(sv *service, t *task) time.Time {
+	switch {
+	case s.view.Healthy != nil || !s.view.Record.Applied.Local():
+		return s.since(later(t.Status.Healthy, t.Status.Reloaded)).Add(sv.policy().Monitor)
+	case sv.want.Task.Health == nil:
+		return t.Status.Started.Add(swarm.CrashWindow)
+	}
+	return t.Status.Healthy
 }
 
 // cleared lets what is no longer wanted go, once all else has settled or has no

@@ -197,7 +197,7 @@ func (s *step) verifyService(sv *service, v *swarm.Verification, d deployment) {
 		v.FailingSince = cmp.Or(v.FailingSince, result.At)
 		return
 	case found.text == "":
-		v.Served, v.FailingSince = s.view.Healthy == nil, time.Time{} // only a first `up` reads it, and it costs a Raft entry
+		v.FailingSince = time.Time{}
 		return
 	case v.FailingSince.Before(result.Began):
 		v.FailingSince, pending.why = result.At, found.text

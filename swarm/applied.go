@@ -22,6 +22,9 @@ type Applied struct {
 // with a stack of the same name takes it over. The receiver may be nil.
 func (a *Applied) Local() bool { return a != nil && a.Dir != "" }
 
+// CrashWindow is how long a container without a health check must run before `gitswarm up` reports success.
+const CrashWindow = time.Second
+
 // TakesPortsLevel is the first data level (state format version) at which nodes can take over
 // published ports from Docker.
 const TakesPortsLevel = 13

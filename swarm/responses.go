@@ -11,7 +11,7 @@ type Verification struct {
 	Service string    `cbor:"1,keyasint,omitempty"`
 	Before  Responses `cbor:"2,keyasint,omitzero"`
 
-	Served       bool      `cbor:"3,keyasint,omitempty"` // the new revision has passed at least once
+	Served       bool      `cbor:"3,keyasint,omitempty"` // unused, but in the records of release 0.5.0
 	FailingSince time.Time `cbor:"4,keyasint,omitzero"`  // zero unless the latest observation had errors
 	Failure      string    `cbor:"5,keyasint,omitempty"` // the evidence, once the errors have outlasted the warm-up
 	Persists     bool      `cbor:"6,keyasint,omitempty"` // the errors have outlasted the rollback too

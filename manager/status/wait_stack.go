@@ -196,13 +196,6 @@ func (w wait) judgeRollout(r swarm.StackRecord) (Outcome, bool) {
 		if outcome, found := w.incompleteDataOutcome(r); found {
 			return outcome, true
 		}
-		// The first `up` does not wait for the monitor period: there is nothing to roll back to.
-		served := !slices.ContainsFunc(rollout.Verifications, func(v swarm.Verification) bool { return !v.Served })
-		if w.goal.Accepted && r.Applied.Local() && r.Healthy.Content == "" && served {
-			if outcome, ok := w.judgeServices(r); ok && outcome.Code == CodeHealthy {
-				return outcome, true
-			}
-		}
 	}
 	return Outcome{Text: string(r.Name) + ": " + w.progress(r, w.stackOf(r))}, false
 }

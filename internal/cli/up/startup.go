@@ -16,15 +16,11 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// crashWindow is how long a container without a health check must run before `up` reports success. An
-// update is monitored anyway, but the first deployment is not.
-const crashWindow = time.Second
-
 // maxCrashes is how often a service without a restart policy may exit on the first `up`. Docker Compose
 // would not restart it at all; the second chance is for a database that starts next to it.
 const maxCrashes = 2
 
-// awaitStartup calls wait until the stack is healthy and stays so for crashWindow. It gives up on a
+// awaitStartup calls wait until the stack is healthy and stays so for swarm.CrashWindow. It gives up on a
 // service that keeps crashing, and on a build that this host cannot run.
 func (d *deployer) awaitStartup(ctx context.Context, s *snapshot, wait func(context.Context, time.Duration) error) error {
 	deadline := time.Now().Add(d.timeout)
@@ -91,7 +87,7 @@ func isRunning(task status.Task) bool {
 	return task.State == swarm.TaskStarting.String() || task.State == swarm.TaskHealthy.String()
 }
 
-// youngest returns the time until all containers without a health check are past crashWindow. One that
+// youngest returns the time until all containers without a health check are past swarm.CrashWindow. One that
 // has just failed counts too: it may have done so since the stack was seen to be healthy.
 func (d *deployer) youngest(ctx context.Context, s *snapshot) (remaining time.Duration) {
 	tasks, _ := d.replicas(ctx, string(s.Name)) // the caller's next request reports a failure
@@ -99,12 +95,12 @@ func (d *deployer) youngest(ctx context.Context, s *snapshot) (remaining time.Du
 		switch {
 		case task.Started == nil || !slices.Contains(s.outline.Unchecked, swarm.ServiceID(task.Service).Name()):
 		case isRunning(task):
-			remaining = max(remaining, crashWindow-time.Since(*task.Started))
+			remaining = max(remaining, swarm.CrashWindow-time.Since(*task.Started))
 		case task.State == swarm.TaskFailed.String():
-			remaining = max(remaining, crashWindow-time.Since(task.Since))
+			remaining = max(remaining, swarm.CrashWindow-time.Since(task.Since))
 		}
 	}
-	return min(remaining, crashWindow)
+	return min(remaining, swarm.CrashWindow)
 }
 
 // crashLoop returns an error if a service keeps exiting and no rollback will come of it: during the first
