@@ -24,7 +24,9 @@ func (s *judgement) mayOverlapWriter(st *replica, g target, node swarm.NodeID) b
 		return true
 	}
 	if hasVolume := mountsVolume(g.def) || st.hasImplicitData(g.def); !exclusive(g.def) && (!hasVolume || s.order(st, g) == swarm.StartFirst) {
-		return false
+		return slices.ContainsFunc(s.formerWorkers(st.service, g.def), func(former *replica) bool {
+			return former.any(func(t *task) bool { return t.live() && stopping(t) })
+		})
 	}
 	// A lost task may still be running, and its node may come back.
 	everywhere := node == "" || slices.ContainsFunc(dbserver.FilesOf("", g.def), dbserver.Files.Remote)
@@ -37,24 +39,18 @@ func (s *judgement) mayOverlapWriter(st *replica, g target, node swarm.NodeID) b
 }
 
 // formerWriters returns the replicas of removed services whose data a replica takes over. This
-// happens, for example, when a database service is renamed and keeps its volume.
+// happens, for example, when a database service is renamed and keeps its volume. A renamed worker counts too.
 func (s *situation) formerWriters(successor *replica, g target) (former []*replica) {
 	sv := successor.service
-	before := func(of *service) *swarm.Service {
-		if sv.to == nil || sv.back { // sv is being restored by a rollback
-			return of.to
-		}
-		return of.from
+	if former = s.formerWorkers(sv, g.def); !exclusive(g.def) {
+		return former
 	}
-	if !exclusive(g.def) {
-		return nil
-	}
-	own := before(sv)
+	own := sv.leftBehind(sv)
 	for _, other := range s.services {
 		if other == sv || other.want != nil {
 			continue
 		}
-		def := before(other)
+		def := sv.leftBehind(other)
 		takesOver := def != nil && exclusive(def) && s.writeSameData(def, g.def) && (own == nil || !s.writeSameData(def, own))
 		takesOver = takesOver || def != nil && s.seededVolume(g.def, def, nil) != ""
 		superseded := func(t *task) bool {
