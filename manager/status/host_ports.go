@@ -32,23 +32,28 @@ func (s nodeProblems) hostPortProblems() []Problem {
 	return found
 }
 
-// lacksProxy explains that other programs have all ports of the reverse proxy on all nodes, or returns "". It does
-// not count if such a program may serve the stack: through a published port, or by its Traefik labels.
+// lacksProxy explains that on all nodes, other programs have the reverse proxy's ports that a service's routes need,
+// or returns "". It does not count if such a program may serve the stack: through a published port, or by its
+// Traefik labels.
 func (s Snapshot) lacksProxy(r swarm.StackRecord, service swarm.Service) (text string) {
 	if s.local || !slices.ContainsFunc(service.Routes, func(route swarm.Route) bool { return !route.Labels }) {
 		return ""
+	}
+	serves := func(p swarm.HostPort) bool {
+		behindBalancer := !p.Secure && len(s.cluster.Settings.Balancers) > 0 // which may terminate TLS
+		usesPort := func(route swarm.Route) bool { return p.Secure && route.TLS || !p.Secure && route.Plain }
+		return p.Answers() && (behindBalancer || slices.ContainsFunc(service.Routes, usesPort))
 	}
 	for _, node := range s.Nodes {
 		if node.State == swarm.NodeDown || !(swarm.ClusterSettings{HTTPNodes: s.httpNodes}).AnswersHostNames(node) {
 			continue
 		}
-		ports := node.Description.HostPorts
-		if len(ports) == 0 || slices.ContainsFunc(ports, func(p swarm.HostPort) bool { return p.Taken == "" }) {
+		conflicts := ingressPortConflicts(node, s.visibleName)
+		if len(conflicts) == 0 || slices.ContainsFunc(node.Description.HostPorts, serves) {
 			return ""
 		}
 		if text == "" {
-			conflict := ingressPortConflicts(node, s.visibleName)[0]
-			text = fmt.Sprintf("no node serves the routes of %s: %s cannot listen on %s", service.Name, s.Hostname(node.ID), conflict)
+			text = fmt.Sprintf("no node serves the routes of %s: %s cannot listen on %s", service.Name, s.Hostname(node.ID), conflicts[0])
 		}
 	}
 	content, known := s.ContentOf(Target(r))
