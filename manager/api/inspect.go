@@ -22,7 +22,7 @@ func (s *Server) inspect(ctx context.Context, in *inspectQuery) (*body[Inspectio
 	if err != nil {
 		return nil, err
 	}
-	chosen, _ := parseTarget(in.Target)
+	chosen, _ := s.resolveTarget(in.Target)
 	record, ok := shot.Record(chosen.stack)
 	if !ok {
 		return nil, shot.noStack(chosen.stack)

@@ -83,7 +83,7 @@ func later(cluster, local time.Time) time.Time {
 
 // snapshotOf returns a snapshot that covers target.
 func (s *Server) snapshotOf(ctx context.Context, target string) (lookup, error) {
-	sel, err := parseTarget(target)
+	sel, err := s.resolveTarget(target)
 	if err != nil {
 		return lookup{}, err
 	}

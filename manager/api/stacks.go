@@ -137,7 +137,7 @@ func (s *Server) listServices(ctx context.Context, in *targetQuery) (*body[[]Ser
 }
 
 func (s *Server) listTasks(ctx context.Context, in *taskQuery) (*body[[]Task], error) {
-	sel, err := parseTarget(in.Target)
+	sel, err := s.resolveTarget(in.Target)
 	if err != nil {
 		return nil, err
 	}

@@ -43,6 +43,15 @@ func parseTarget(text string) (selection, error) {
 	return chosen, nil
 }
 
+// resolveTarget is parseTarget for a target that may be a task's ID, which keeps its stack's name after a rename.
+func (s *Server) resolveTarget(text string) (selection, error) {
+	chosen, err := parseTarget(text)
+	if task, found := s.View().Task(swarm.TaskID(text)); found {
+		chosen.stack = task.Service.Stack()
+	}
+	return chosen, err
+}
+
 // tasksOf lists the tasks that a target names, of any state. A name that is a
 // task's id names that task alone.
 func (s lookup) tasksOf(target string) ([]swarm.Task, error) {
@@ -50,9 +59,11 @@ func (s lookup) tasksOf(target string) ([]swarm.Task, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, task := range s.Tasks[chosen.stack] {
-		if string(task.ID) == target {
-			return []swarm.Task{task}, nil
+	for _, tasks := range s.Tasks {
+		for i := range tasks {
+			if string(tasks[i].ID) == target {
+				return []swarm.Task{tasks[i]}, nil
+			}
 		}
 	}
 
