@@ -107,7 +107,7 @@ func packForPlan(ctx context.Context, a *cli.App, source, dir string) (archive *
 		return nil, ignored, err
 	}
 	ignored.top = filepath.ToSlash(dir)
-	if at := enclosingSourcePath(ctx, a, source, dir, below); at != "" {
+	if at, found := enclosingSourcePath(ctx, a, source, root, below); found {
 		ignored.top += strings.Repeat("/..", strings.Count(below, "/")+1)
 		archive, _, err = packStacks(ctx, a, source, filepath.Join(root, at), worktree.Uncommitted)
 	} else {
@@ -119,21 +119,25 @@ func packForPlan(ctx context.Context, a *cli.App, source, dir string) (archive *
 	return archive, ignored, err
 }
 
-// enclosingSourcePath returns the source's path if dir, which is at below in its repository, is that
-// directory or inside it. Otherwise it returns "", and dir stands for the repository's root.
-func enclosingSourcePath(ctx context.Context, a *cli.App, source, dir, below string) string {
+// enclosingSourcePath returns the source's path if a directory, which is at below in the tree at root, is that
+// directory or inside it. Otherwise the directory stands for the repository's root.
+func enclosingSourcePath(ctx context.Context, a *cli.App, source, root, below string) (at string, found bool) {
 	var sources []status.Source
 	if below == "." || a.Get(ctx, "/v1/sources", nil, &sources) != nil { // the plan's own request reports the error
-		return ""
+		return "", false
+	}
+	exists := func(names ...string) bool {
+		_, err := os.Stat(filepath.Join(names...))
+		return err == nil
 	}
 	for _, s := range sources {
-		at := path.Clean("/" + s.Path)[1:]
-		if source != "" && source != s.ID || !strings.HasPrefix(below+"/", at+"/") {
-			continue
-		}
-		if _, err := os.Stat(filepath.Join(dir, at)); err != nil {
-			return at
+		switch at := path.Clean("/" + s.Path)[1:]; {
+		case source != "" && source != s.ID:
+		case at == "":
+			found = exists(root, ".git") && !worktree.Ignored(root)(below, true)
+		case strings.HasPrefix(below+"/", at+"/") && !exists(root, below, at):
+			return at, true
 		}
 	}
-	return ""
+	return "", found
 }
