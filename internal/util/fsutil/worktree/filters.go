@@ -5,6 +5,7 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -41,11 +42,12 @@ func Uncommitted(root, target string) func(name string, isDir bool) bool {
 }
 
 // LocalData is the Filter for deploying local files. It selects ignored directories, and the ignored files of a
-// directory that has only placeholders otherwise. Those are data from running the stack locally.
+// directory that has only placeholders otherwise. Those are data from running the stack locally. It also selects
+// an ignored override file, which has a developer's own settings.
 func LocalData(root, _ string) func(name string, isDir bool) bool {
 	ignored := Ignored(root)
 	return func(name string, isDir bool) bool {
-		if isIgnored := ignored(name, isDir); !isIgnored || isDir {
+		if isIgnored := ignored(name, isDir); !isIgnored || isDir || isOverrideFile(name) {
 			return isIgnored
 		}
 		entries, err := os.ReadDir(filepath.Join(root, filepath.FromSlash(path.Dir(name))))
@@ -54,4 +56,9 @@ func LocalData(root, _ string) func(name string, isDir bool) bool {
 			return !ignored(path.Join(path.Dir(name), e.Name()), e.IsDir()) && (e.IsDir() || !placeholder)
 		})
 	}
+}
+
+func isOverrideFile(name string) bool {
+	base := strings.TrimPrefix(path.Base(name), "docker-")
+	return base == "compose.override.yaml" || base == "compose.override.yml"
 }
