@@ -85,7 +85,7 @@ func (d Deletions) why() string {
 	}
 	removed, all := len(d.Services)+d.RecentServices, d.Existing+d.RecentServices
 	if removed*100 >= askPercent*all {
-		return fmt.Sprintf("with this change, %d of %d services are removed within a day: %s", removed, all, names(d.Services))
+		return fmt.Sprintf("with this change, %d of %d services are removed within a day; this change removes %s", removed, all, names(d.Services))
 	}
 	return ""
 }

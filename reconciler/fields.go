@@ -161,6 +161,9 @@ func changedFileNames(before, after []swarm.File) []string {
 
 // fileName returns a file's name as it appears in a Compose file: "secret token", or a path.
 func fileName(f swarm.File) string {
+	if isSecretPart(f) && f.Kind == swarm.FileSecret {
+		return "hidden values"
+	}
 	switch f.Kind {
 	case swarm.FileRepo:
 		return f.Name

@@ -196,7 +196,7 @@ func deadline(r swarm.StackRecord, content *swarm.Stack, tasks []swarm.Task) tim
 	}
 	for _, task := range tasks {
 		waiting := task.Desired == swarm.DesiredRun && task.Status.State < swarm.TaskHealthy && !task.Touched.IsZero()
-		if task.Rollout != r.Rollout.ID || !waiting {
+		if task.Rollout != r.Rollout.ID || !waiting || !task.Status.Closed.None() { // closed ports have a shorter limit
 			continue
 		}
 		allowed := defaultDeadline

@@ -54,7 +54,9 @@ func (s Snapshot) progress(r swarm.StackRecord, stack Stack) string {
 // health check fails: connection refused". It returns "" if no task reports a reason.
 func (s Snapshot) stillStarting(r swarm.StackRecord) string {
 	for _, task := range s.Tasks[r.Name] {
-		if task.Status.State == swarm.TaskStarting && task.Desired == swarm.DesiredRun && task.Status.Message != "" && !s.unobserved(task) {
+		starting := task.Status.State == swarm.TaskStarting && task.Desired == swarm.DesiredRun
+		explained := !task.Status.Closed.None() && !r.Rollout.Phase.Ended() // the rollout names closed ports itself
+		if starting && task.Status.Message != "" && !explained && !s.unobserved(task) {
 			return s.nameOf(task) + " " + shortMessage(task)
 		}
 	}

@@ -70,6 +70,9 @@ func (w wait) judgeAll() (outcome Outcome, pending []string, ok bool) {
 	}
 	found, skipped, mayHave, unrelated := false, false, w.mayHave(), w.unrelated()
 	outcome = Outcome{CodeHealthy, "healthy", "all stacks are healthy"}
+	if len(w.goal.Stacks) > 0 {
+		outcome.Text = "all requested stacks are healthy"
+	}
 	note := func(ended Outcome) {
 		if w.goal.Stack != "" && outcome.Code == CodeHealthy || worse(ended.Code, outcome.Code) {
 			outcome = ended

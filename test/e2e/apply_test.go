@@ -18,7 +18,7 @@ func TestApplyWorksWhileGitIsDown(t *testing.T) {
 
 	file := filepath.Join(w.repo.Work, "shop", "compose.yaml")
 	must(t, os.WriteFile(file, []byte("services: {web: {image: \""+w.Registry+"/app:v2\", stop_grace_period: 1s, "+instant+"}}\n"), 0o600))
-	expect(t, "apply output", w.run(0, "apply", file, "--reason", "git is down", "--wait", "--timeout", "90s"), "deploying shop at applied@", "all stacks are healthy")
+	expect(t, "apply output", w.run(0, "apply", file, "--reason", "git is down", "--wait", "--timeout", "90s"), "deploying shop at applied@", "all requested stacks are healthy")
 	expect(t, "the status", w.run(0, "status"), "git is down", "gitswarm stack resume shop")
 	expect(t, "the history", w.run(0, "history", "shop"), "applied@", "git is down")
 

@@ -34,7 +34,7 @@ volumes: {data: {}}
 
 	w.propose("feature", files("v2"))
 	output := w.run(0, "preview", "apply", "--name", "pr-42", "--ref", "feature", "--wait", "--timeout", "90s")
-	expect(t, "the preview", output, "https://pr-42.shop.example.org\n", "log in as preview", "all stacks are healthy")
+	expect(t, "the preview", output, "https://pr-42.shop.example.org\n", "log in as preview", "all requested stacks are healthy")
 	password := regexp.MustCompile(`with password (\S+)`).FindStringSubmatch(output)[1]
 	responds := func(host, password string) func() bool {
 		return func() bool { return w.visit(addr, host, password) != "" }
