@@ -40,3 +40,19 @@ func TestAnArchiveHasWhatGitWouldCommit(t *testing.T) {
 		t.Errorf("omitted %q, want %q", archive.Omitted, want)
 	}
 }
+
+func TestLocalFilesLackAnIgnoredOverrideFile(t *testing.T) {
+	cmd := exec.Command("sh", "-ec", `git init -q; printf '.env\ncompose.override.yaml\n' >.gitignore
+		touch .env compose.yaml compose.override.yaml`)
+	cmd.Dir = t.TempDir()
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	archive, err := Pack(cmd.Dir, cmd.Dir, LocalData, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if want := []string{"compose.override.yaml"}; !slices.Equal(archive.Omitted, want) {
+		t.Errorf("omitted %q, want %q", archive.Omitted, want)
+	}
+}
