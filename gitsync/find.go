@@ -129,7 +129,7 @@ func sourcePath(tree Files, at string) (string, error) {
 	return at, nil
 }
 
-// finish refuses what cannot be stored or told apart, and sorts.
+// finish refuses what cannot be stored or has a duplicate name, and sorts.
 func finish(found []Found, s Search) error {
 	if len(found) > maxStacks {
 		return refusal("", 0, fmt.Sprintf("too many stacks (%d, the limit is %d): split them into several sources by path", len(found), maxStacks))

@@ -136,7 +136,7 @@ func (r *listingParser) stack(node *yaml.Node) listed {
 	if l.path == "" && len(r.findings) == before {
 		r.reject(node.Line, "path", "the stack has no path: add `path: DIR`")
 	}
-	if l.path != "" && r.values < maxValues { // otherwise nothing says which stack it is, or the rest was not parsed
+	if l.path != "" && r.values < maxValues { // otherwise the stack is unknown, or the rest was not parsed
 		l.mistakes, r.findings = slices.Clone(r.findings[before:]), r.findings[:before]
 		r.mistakes = append(r.mistakes, l.mistakes...)
 	}

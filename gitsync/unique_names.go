@@ -55,7 +55,7 @@ func assignUniqueNames(found []Found, s Search) {
 			stack.Name = placeholderName(*stack, s, attempt)
 		}
 		owners[stack.Name] = stack
-		if first := &stack.Findings[0]; isListing(first.File) && stack.Dir != "" { // neither the name nor the file says which stack it is
+		if first := &stack.Findings[0]; isListing(first.File) && stack.Dir != "" { // neither the name nor the file identifies the stack
 			first.Text = shown(stack.Dir) + ": " + first.Text
 		}
 	}

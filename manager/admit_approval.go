@@ -133,7 +133,7 @@ func offer(command func(plan string) string, members ...member) string {
 // maxNamedStacks limits the other stacks that a request for approval names.
 const maxNamedStacks = 3
 
-// nameOtherRisks tells whoever reads about the risk to one stack's data that the plan has more of those.
+// nameOtherRisks adds to the risk to one stack's data that the plan puts other stacks at risk too.
 func nameOtherRisks(members []member) {
 	atRisk := slices.DeleteFunc(slices.Clone(members), func(m member) bool { return !slices.ContainsFunc(risksOf(m.problem), endangersData) })
 	if len(atRisk) < 2 {

@@ -32,7 +32,8 @@ func (s *comparison) order(st *replica, g target) swarm.Order {
 // orderBeside returns the order of a policy, given the service's other version, which may be nil. By default, two
 // containers overlap only if both versions are stateless servers.
 func orderBeside(def *swarm.Service, policy swarm.RolloutPolicy, other *swarm.Service) swarm.Order {
-	if policy.Order == swarm.AutoOrder && (isDatabase(def) || other != nil && (!other.MayOverlapByDefault() || isDatabase(other))) {
+	otherMayOverlap := other == nil || other.MayOverlapByDefault() && !isDatabase(other)
+	if policy.Order == swarm.AutoOrder && (isDatabase(def) || !otherMayOverlap) {
 		return swarm.StopFirst
 	}
 	return def.OrderOf(policy)

@@ -19,7 +19,7 @@ type Statement struct {
 	Text string        `json:"text"`
 }
 
-// StatementKind tells a client how to present a statement.
+// StatementKind determines how a client presents a statement.
 type StatementKind string
 
 // The kinds of statements.
@@ -71,7 +71,7 @@ func (p RestorePlan) Describe(verb string, masked bool, now time.Time) []Stateme
 	return lines
 }
 
-// Describe says which moment a change has selected. The point may be nil.
+// Describe names the moment that a change has selected. The point may be nil.
 func (p *PlannedPoint) Describe(now time.Time) []Statement {
 	if p == nil || p.Change == "" {
 		return nil
@@ -116,7 +116,7 @@ func (p RestorePlan) describeLoss(now time.Time) string {
 		kind, taken = copies.Kind(p.Copy.Kind), p.Copy.Taken
 	}
 	switch {
-	case p.source() != p.Volume || kind == copies.Found: // the copy's time says nothing about the volume's writes
+	case p.source() != p.Volume || kind == copies.Found: // the copy's time is unrelated to the volume's writes
 		return fmt.Sprintf("the restore replaces any current data of %s, and sets it aside for a day, for `gitswarm volume undo %[1]s`", p.Volume)
 	case p.Replaces != "" && p.Point == nil: // the result names the undo, with the ID of that data
 		return WritesSince(p.Volume, taken, now) + " for a day"
@@ -128,7 +128,7 @@ func (p RestorePlan) describeLoss(now time.Time) string {
 	return fmt.Sprintf("%s will lack any write after %s (%s)", p.Volume, FormatMoment(taken, now), ago(taken, now))
 }
 
-// describeNewer lists the copies with newer data. Whoever selects a moment of intact data knows that there are some.
+// describeNewer lists the copies with newer data. A user who selects a moment of intact data expects those.
 func (p RestorePlan) describeNewer(now time.Time) (texts []string) {
 	if p.Point != nil && p.Replaces != "" && p.source() == p.Volume {
 		return nil

@@ -88,7 +88,7 @@ var otherProtocols = []uint16{
 	1883, 2181, 4222, 5671, 5672, 8883, 9092, // message brokers
 }
 
-// MayServeHTTP reports whether a published port gets a request. Only the response tells whether it speaks HTTP.
+// MayServeHTTP reports whether a published port gets a request. Only the response shows whether it speaks HTTP.
 func MayServeHTTP(port swarm.Port) bool {
 	return OnLoopback(port) && !slices.Contains(otherProtocols, port.Target)
 }

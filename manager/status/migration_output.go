@@ -20,7 +20,7 @@ var noPendingMigrations = []string{
 	"already at the latest version", // Doctrine
 }
 
-// appliedNothing reports whether a step's output says that it has found no pending migration. Only the last line
+// appliedNothing reports whether a step's output states that it has found no pending migration. Only the last line
 // counts, because a step may run further commands.
 func appliedNothing(result swarm.PreStartResult) bool {
 	first, last := swarm.FirstAndLastLine(strings.ToLower(result.Output))

@@ -107,7 +107,7 @@ func errorsPersist(r swarm.StackRecord, e swarm.Ended) bool {
 }
 
 // changedNothing reports whether a rollout's pre_start step is known to have left the data as it was: it is the
-// very step that the running revision has completed, or it says so.
+// very step that the running revision has completed, or its output states that.
 func changedNothing(running *swarm.Stack, e swarm.Ended, step swarm.Service) bool {
 	var results []swarm.PreStartResult
 	for _, result := range e.PreStart {

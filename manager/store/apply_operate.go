@@ -189,7 +189,7 @@ func (ch *change) rollback(record *swarm.StackRecord, o Operate) (string, error)
 	case head.Revision == to.Revision && head.Variables != to.Variables: // nothing but variables is undone
 		record.Head, record.Problem = to, nil
 	case record.Held() && head.Content != "" && head.Content != to.Content && !record.Joint.Waits:
-		// The gate stays, so a retry waits for it again. A move or a removal concerns other stacks too, and goes on.
+		// The gate stays, so a retry waits for it again. A move or a removal concerns other stacks too, and continues.
 		ch.quarantineManually(record, head)
 		record.Problem = nil
 	}

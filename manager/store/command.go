@@ -280,7 +280,7 @@ type Operate struct {
 	EndApply uint64 `cbor:"393,keyasint,omitempty"`
 
 	// CancelsHeld marks a Rollback of DefaultsLevel. It cancels a held commit, and changes the stored variables only
-	// as Variables says.
+	// as specified in Variables.
 	CancelsHeld bool `cbor:"520,keyasint,omitempty"`
 
 	Variables *FollowVariables `cbor:"521,keyasint,omitempty"` // accompanies an operation that accepts a revision

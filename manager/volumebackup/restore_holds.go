@@ -25,7 +25,7 @@ func continuesHold(view *store.View, job *restoreJob) bool {
 	})
 }
 
-// describeMigrations says what a planned restore of a volume's own data means for its migrations, or returns "".
+// describeMigrations explains what a planned restore of a volume's own data means for its migrations, or returns "".
 func (t *term) describeMigrations(ctx context.Context, job restoreJob) string {
 	skips := job.Staging.SkipPreStart
 	if err := t.addClients(ctx, &job); err != nil || skips || job.Staging.Source != "" || job.Staging.Migrations == "" {

@@ -66,7 +66,8 @@ func lastRollback(record swarm.StackRecord) (swarm.Quarantined, bool) {
 	}
 	isEarlier := accepted.Revision != record.Head.Revision
 	ranBefore := slices.ContainsFunc(record.History, func(e swarm.Ended) bool { return e.To.Revision == accepted.Revision })
-	if q, found := quarantineOf(record, left.Content); found && q.IsManual() && left.Content != accepted.Content && (isEarlier || ranBefore) {
+	returned := left.Content != accepted.Content && (isEarlier || ranBefore)
+	if q, found := quarantineOf(record, left.Content); found && q.IsManual() && returned {
 		return q, true
 	}
 	if isEarlier && accepted.Revision != record.Healthy.Revision { // a suspension kept the newest commit from starting

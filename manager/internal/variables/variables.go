@@ -37,7 +37,7 @@ type Set struct {
 
 	Repeated bool `cbor:"5,keyasint,omitempty"` // it has the values of its predecessor, which were not deployed
 
-	Followed bool `cbor:"520,keyasint,omitempty"` // it results from Follow, so nobody has asked for it
+	Followed bool `cbor:"520,keyasint,omitempty"` // it results from Follow, not from a request
 
 	// Generate lists the variables that may be generated although the stack has data, sorted.
 	Generate []string `cbor:"530,keyasint,omitempty"`

@@ -88,7 +88,7 @@ type Archive struct {
 
 // Pack returns an archive of dir without .git and what the filter selects. Entry names are relative to the top argument,
 // which must be dir or one of its ancestors. A submodule that is not checked out gets an empty directory .git, which
-// tells it from a directory for data.
+// distinguishes it from a directory for data.
 //
 // known has the tree IDs of directories that the receiver has, by path in the repository. Such a
 // directory gets only a hard link from .git to the ID. Older managers refuse hard links, so they cannot
