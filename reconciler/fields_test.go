@@ -12,14 +12,14 @@ func TestFieldsUsesComposeKeys(t *testing.T) {
 		Env:      map[string]string{"DEBUG": "1", "GONE": "1", "SAME": "1"},
 		Health:   &swarm.Healthcheck{Retries: 3},
 		Mounts:   []swarm.Mount{{Target: "/data", Source: "data"}},
-		Files:    []swarm.File{{Kind: swarm.FileSecret, Name: "token", Content: "a"}, {Kind: swarm.FileRepo, Name: "./nginx", Content: "a"}},
+		Files:    []swarm.File{{Kind: swarm.FileSecret, Name: "token", Target: "/run/secrets/token", Content: "a"}, {Kind: swarm.FileRepo, Name: "./nginx", Content: "a"}},
 		Networks: []swarm.Attachment{{Network: "default"}},
 	}
 	want := swarm.TaskSpec{
 		Env:      map[string]string{"DEBUG": "hunter2", "NEW": "hunter2", "SAME": "1"},
 		Health:   &swarm.Healthcheck{Retries: 4},
 		Mounts:   []swarm.Mount{{Target: "/data", Source: "rows"}},
-		Files:    []swarm.File{{Kind: swarm.FileSecret, Name: "token", Content: "b"}, {Kind: swarm.FileRepo, Name: "./nginx", Content: "b"}},
+		Files:    []swarm.File{{Kind: swarm.FileSecret, Name: "token", Target: "/run/secrets/token", Content: "b"}, {Kind: swarm.FileRepo, Name: "./nginx", Content: "b"}},
 		Networks: []swarm.Attachment{{Network: "default"}, {Network: "proxy"}},
 	}
 	const wantText = "environment (DEBUG, GONE, NEW), healthcheck, volumes (/data), files (./nginx, secret token), networks (proxy)"
