@@ -54,7 +54,7 @@ func (w *worker) portCheck() (c portCheck) {
 	c.published = slices.Concat(w.spec.HostPorts, startup.Ports)
 	routed := startup.RoutePorts
 	if at, found := findService(services, w.task.Service); found {
-		c.published = append(c.published, services[at].Ports...)
+		c.published = append(c.published, services[at].PortsOf(w.id)...)
 		routed = slices.Concat(routed, routedPorts(&services[at], w.id))
 	}
 	if w.spec.Health == nil {
@@ -67,10 +67,7 @@ func (w *worker) portCheck() (c portCheck) {
 }
 
 func routedPorts(service *swarm.AssignedService, task swarm.TaskID) (ports []uint16) {
-	var own swarm.Backend // a task of an older revision keeps its ports
-	if at := slices.IndexFunc(service.Others, func(b swarm.Backend) bool { return b.Task == task }); at >= 0 {
-		own = service.Others[at]
-	}
+	own, _ := service.BackendOf(task) // a task of an older revision keeps its ports
 	for _, route := range service.Routes {
 		if port := own.PortOf(route).Port; port != 0 {
 			ports = append(ports, port)

@@ -1,6 +1,7 @@
 package swarm
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -200,6 +201,50 @@ func (b Backend) PortOf(r Route) RoutePort {
 		return older
 	}
 	return RoutePort{r.Port, r.Scheme}
+}
+
+// TargetOf returns the task's port to which a published port leads.
+func (b Backend) TargetOf(p Port) uint16 {
+	if len(b.Ports) == 0 {
+		return p.Target
+	}
+	return cmp.Or(b.Ports[p.OlderKey()].Port, p.Target)
+}
+
+// TargetsOf returns the ports to which a published port leads at any of the service's tasks.
+func (s AssignedService) TargetsOf(p Port) []uint16 {
+	targets := []uint16{p.Target}
+	for _, all := range [][]Backend{s.Backends, s.Others} {
+		for _, b := range all {
+			if target := b.TargetOf(p); !slices.Contains(targets, target) {
+				targets = append(targets, target)
+			}
+		}
+	}
+	return targets
+}
+
+// BackendOf returns a task's entry, also if it gets no traffic. It is zero for an unknown task.
+func (s AssignedService) BackendOf(task TaskID) (Backend, bool) {
+	for _, all := range [][]Backend{s.Backends, s.Others} {
+		if at := slices.IndexFunc(all, func(b Backend) bool { return b.Task == task }); at >= 0 {
+			return all[at], true
+		}
+	}
+	return Backend{}, false
+}
+
+// PortsOf returns the published ports with the targets that they have at a task.
+func (s AssignedService) PortsOf(task TaskID) []Port {
+	ports := slices.Clone(s.Ports)
+	if len(ports) == 0 {
+		return nil
+	}
+	b, _ := s.BackendOf(task)
+	for i := range ports {
+		ports[i].Target = b.TargetOf(ports[i])
+	}
+	return ports
 }
 
 // MostRoutedPorts is how many ports of one service routes may go to.

@@ -281,7 +281,7 @@ type Endpoint struct {
 	Callers   Callers      `cbor:"11,keyasint,omitempty"`
 	Routes    []Route      `cbor:"12,keyasint,omitempty"` // by name
 	Names     []string     `cbor:"13,keyasint,omitempty"` // further ones, on all its networks
-	Older     []OlderPorts `cbor:"14,keyasint,omitempty"` // of Routes; by spec
+	Older     []OlderPorts `cbor:"14,keyasint,omitempty"` // of Routes and Ports; by spec
 	Stopping  Stopping     `cbor:"61,keyasint,omitzero"`  // of all of its tasks, whatever they were made of
 
 	Withheld []Alias `cbor:"370,keyasint,omitempty" json:",omitempty"` // of its tasks, while another stack serves them

@@ -1,7 +1,9 @@
 package swarm
 
 import (
+	"cmp"
 	"slices"
+	"strconv"
 	"time"
 )
 
@@ -68,7 +70,12 @@ type RoutePort struct {
 // Requests to those replicas use the ports of the revision that created them.
 type OlderPorts struct {
 	Spec  Digest               `cbor:"1,keyasint,omitempty"` // spec of the old replicas
-	Ports map[string]RoutePort `cbor:"2,keyasint,omitempty"` // by route name; routes not listed use their current port
+	Ports map[string]RoutePort `cbor:"2,keyasint,omitempty"` // by route name or Port.OlderKey; others use their current port
+}
+
+// OlderKey identifies a published port in OlderPorts.
+func (p Port) OlderKey() string {
+	return "port " + p.Address + ":" + strconv.Itoa(int(p.Published)) + "/" + string(cmp.Or(p.Protocol, TCP))
 }
 
 // RouteScheme is the protocol that the proxy uses to connect to replicas.

@@ -65,7 +65,7 @@ func (p *Placer) allocateEndpoints(view *store.View, d division, contents []*swa
 			given.Callers = service.Callers // who may connect does not wait for a port
 			kept = append(kept, given)
 		} else {
-			given.Older = olderPorts(had, given.Routes, service.Spec, view.EachTask(name))
+			given.Older = olderPorts(had, given, service.Spec, view.EachTask(name))
 		}
 		if given.Service != "" && (!known || !sameEndpoint(had, given)) {
 			decide.Endpoints = append(decide.Endpoints, given)

@@ -11,10 +11,10 @@ import (
 
 // olderPorts returns the upstream ports of the replicas that a rolling update has not replaced yet.
 // Those replicas still listen on the ports of their own revision. The current argument is the
-// service's existing endpoint, and spec is the digest of the task spec that the new routes belong
-// to.
-func olderPorts(current swarm.Endpoint, routes []swarm.Route, spec swarm.Digest, tasks iter.Seq[*swarm.Task]) (all []swarm.OlderPorts) {
-	if len(current.Older) == 0 && reflect.DeepEqual(current.Routes, routes) {
+// service's existing endpoint, and spec is the digest of the task spec that the next one belongs to.
+func olderPorts(current, next swarm.Endpoint, spec swarm.Digest, tasks iter.Seq[*swarm.Task]) (all []swarm.OlderPorts) {
+	routes := next.Routes
+	if len(current.Older) == 0 && reflect.DeepEqual(current.Routes, routes) && slices.Equal(current.Ports, next.Ports) {
 		return nil
 	}
 	var specs []swarm.Digest
@@ -37,6 +37,12 @@ func olderPorts(current swarm.Endpoint, routes []swarm.Route, spec swarm.Digest,
 			port := known.PortOf(former[i])
 			if port.Port != 0 && port != (swarm.Backend{}).PortOf(route) {
 				ports[route.Name] = port
+			}
+		}
+		for _, port := range next.Ports {
+			at := slices.IndexFunc(current.Ports, port.Excludes)
+			if at >= 0 && known.TargetOf(current.Ports[at]) != port.Target {
+				ports[port.OlderKey()] = swarm.RoutePort{Port: known.TargetOf(current.Ports[at])}
 			}
 		}
 		if len(ports) > 0 {

@@ -52,7 +52,7 @@ func TestReplicasKeepUpstreamPortOfTheirRevision(t *testing.T) {
 		endpoint, tasks := swarm.Endpoint{Service: "shop/web"}, []*swarm.Task{{Service: "shop/api", Spec: "other", Status: swarm.TaskStatus{State: swarm.TaskHealthy}}}
 		for i, c := range commits {
 			for range 2 { // the result must be stable during the rollout
-				endpoint.Older = olderPorts(endpoint, c.routes, c.spec, slices.Values(tasks))
+				endpoint.Older = olderPorts(endpoint, swarm.Endpoint{Routes: c.routes}, c.spec, slices.Values(tasks))
 				endpoint.Routes = c.routes
 				if got := fmt.Sprint(endpoint.Older); got != c.want {
 					t.Errorf("%s: after commit %d: got older ports %s, want %s", name, i+1, got, c.want)
@@ -60,9 +60,27 @@ func TestReplicasKeepUpstreamPortOfTheirRevision(t *testing.T) {
 			}
 			tasks = append(tasks, &swarm.Task{Service: "shop/web", Spec: c.spec, Status: swarm.TaskStatus{State: swarm.TaskHealthy}})
 		}
-		endpoint.Older = olderPorts(endpoint, endpoint.Routes, commits[len(commits)-1].spec, slices.Values(tasks[len(tasks)-1:]))
+		endpoint.Older = olderPorts(endpoint, endpoint, commits[len(commits)-1].spec, slices.Values(tasks[len(tasks)-1:]))
 		if len(endpoint.Older) > 0 {
 			t.Errorf("%s: got %v after the old replicas stopped, want none", name, endpoint.Older)
+		}
+	}
+}
+
+func TestReplicasKeepTheTargetOfAPublishedPort(t *testing.T) {
+	endpoint := swarm.Endpoint{Service: "shop/web"}
+	var tasks []*swarm.Task
+	targets := map[swarm.Digest]uint16{"1": 8000, "2": 9000, "3": 7000}
+	for _, spec := range []swarm.Digest{"1", "2", "2", "3", "1"} {
+		port := swarm.Port{Published: 8080, Target: targets[spec]}
+		next := swarm.Endpoint{Service: "shop/web", Ports: []swarm.Port{port}}
+		next.Older = olderPorts(endpoint, next, spec, slices.Values(tasks))
+		endpoint = next
+		tasks = append(tasks, &swarm.Task{Service: "shop/web", Spec: spec, Status: swarm.TaskStatus{State: swarm.TaskHealthy}})
+		for _, task := range tasks {
+			if got := knownPorts(endpoint, task.Spec).TargetOf(port); got != targets[task.Spec] {
+				t.Errorf("with revision %s, a replica of %s gets connections on port %d", spec, task.Spec, got)
+			}
 		}
 	}
 }

@@ -69,10 +69,10 @@ func (f *front) of(in family) *[]string {
 	return &f.backends
 }
 
-// add adds the replica at ip as a backend. An empty ip is ignored.
-func (f *front) add(in family, ip string) {
+// add adds a port of the replica at ip as a backend. An empty ip is ignored.
+func (f *front) add(in family, ip string, target uint16) {
 	if ip != "" {
-		*f.of(in) = append(*f.of(in), fmt.Sprintf("%s . %d", ip, f.port.Target))
+		*f.of(in) = append(*f.of(in), fmt.Sprintf("%s . %d", ip, target))
 	}
 }
 
@@ -87,8 +87,8 @@ func fronts(cfg Config, g underlay, plans map[swarm.NetworkID]plan, containers [
 			}
 			f := front{port: port, owner: string(s.ID)}
 			for _, b := range nearest(port, s.Backends, cfg.Node) {
-				f.add(ip4, g.entrance(ip4, s, b, plans))
-				f.add(ip6, g.entrance(ip6, s, b, plans))
+				f.add(ip4, g.entrance(ip4, s, b, plans), b.TargetOf(port))
+				f.add(ip6, g.entrance(ip6, s, b, plans), b.TargetOf(port))
 			}
 			all = append(all, f)
 		}
@@ -98,7 +98,7 @@ func fronts(cfg Config, g underlay, plans map[swarm.NetworkID]plan, containers [
 			if port.Published != 0 && s.first.IsValid() {
 				f := front{port: port, owner: string(s.endpoint.Task)}
 				for _, in := range s.families() {
-					f.add(in, s.entrance(in).String())
+					f.add(in, s.entrance(in).String(), port.Target)
 				}
 				all = append(all, f)
 			}

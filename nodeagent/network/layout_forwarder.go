@@ -73,7 +73,7 @@ func nearest(p swarm.Port, all []swarm.Backend, node swarm.NodeID) []swarm.Backe
 func forwarderOnly(f family, t *table, e Endpoint, services []swarm.AssignedService, plans map[swarm.NetworkID]plan) *table {
 	ports := slices.Clone(e.Ports)
 	if at, found := slices.BinarySearchFunc(services, e.Service, func(s swarm.AssignedService, id swarm.ServiceID) int { return cmp.Compare(s.ID, id) }); found {
-		ports = append(ports, services[at].Ports...)
+		ports = append(ports, services[at].PortsOf(e.Task)...)
 	}
 	ports = slices.DeleteFunc(ports, func(p swarm.Port) bool { return !p.ProxyHeader })
 	if len(ports) == 0 {

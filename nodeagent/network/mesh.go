@@ -236,7 +236,9 @@ func publishes(s swarm.AssignedService) bool {
 func (t *table) admit(from, ip string, s swarm.AssignedService) {
 	for _, p := range s.Ports {
 		if p.Published != 0 && !p.Host {
-			t.add("doors", fmt.Sprintf("%s . %s . %s . %d", from, ip, cmp.Or(p.Protocol, swarm.TCP), p.Target))
+			for _, target := range s.TargetsOf(p) {
+				t.add("doors", fmt.Sprintf("%s . %s . %s . %d", from, ip, cmp.Or(p.Protocol, swarm.TCP), target))
+			}
 		}
 	}
 	for _, port := range s.RoutedPorts() {

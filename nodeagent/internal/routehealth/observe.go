@@ -90,7 +90,7 @@ func (m *Monitor) awaitService(ctx context.Context, q *observation.Query) (*swar
 		service, applied := m.service(q.Service), m.applied
 		m.mu.Unlock()
 		if service != nil && wire.RoutesDigest(service.Routes) == q.Routes && !hasOutdatedTarget(service, q.Ports) {
-			if _, known := backendOf(service, q.Task); known {
+			if _, known := service.BackendOf(q.Task); known {
 				return service, nil
 			}
 		}
@@ -102,23 +102,13 @@ func (m *Monitor) awaitService(ctx context.Context, q *observation.Query) (*swar
 	}
 }
 
-// backendOf also finds a replica that takes no requests yet.
-func backendOf(service *swarm.AssignedService, task swarm.TaskID) (swarm.Backend, bool) {
-	for _, b := range slices.Concat(service.Backends, service.Others) {
-		if b.Task == task {
-			return b, true
-		}
-	}
-	return swarm.Backend{}, false
-}
-
 // requestRoots requests the roots of routes from one replica.
 func (m *Monitor) requestRoots(
 	ctx context.Context, service *swarm.AssignedService, routes []swarm.Route, task swarm.TaskID, timeout time.Duration,
 ) []swarm.RootResponse {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	backend, _ := backendOf(service, task)
+	backend, _ := service.BackendOf(task)
 	roots := make([]swarm.RootResponse, len(routes))
 	var requests sync.WaitGroup
 	for i, route := range routes {
