@@ -35,7 +35,8 @@ func (s *Service) MayOverlapByDefault() bool {
 	receivesTraffic := len(s.Ports) > 0 || slices.ContainsFunc(s.Routes, forwards)
 	ends := s.Mode.Job() || s.Schedule.Line != "" || s.PreStart != nil
 	hasData := slices.ContainsFunc(s.Task.Mounts, func(m Mount) bool {
-		return m.Implicit == 0 && writesData(m) || m.Kind == MountFilesystem && !m.ReadOnly && m.Filesystem != "tmpfs"
+		writesShare := m.Kind == MountFilesystem && !m.ReadOnly && m.Filesystem != "tmpfs"
+		return m.Implicit == 0 && writesData(m) || writesShare || writesHostPath(m)
 	})
 	fixedAddress := slices.ContainsFunc(s.Task.Networks, func(a Attachment) bool { return a.Address != "" || a.Address6 != "" })
 	hasIdentity := fixedAddress || s.Quorum != "" || s.Task.Beside() != ""
@@ -85,9 +86,16 @@ func writesData(mount Mount) bool {
 // holdsData reports whether a bind mount may be a data directory. Sockets, single files and system
 // directories are assumed to be mounted for other purposes.
 func holdsData(mount Mount) bool {
-	if path.Ext(mount.Source) != "" || path.Ext(mount.Target) != "" {
-		return false
-	}
+	return path.Ext(mount.Source) == "" && path.Ext(mount.Target) == "" && outsideSystemDirs(mount)
+}
+
+// writesHostPath also counts names with a dot, which may be directories such as /srv/example.org or ~/.n8n.
+func writesHostPath(mount Mount) bool {
+	writableBind := mount.Kind == MountBind && !mount.ReadOnly && !mount.WorkTree
+	return writableBind && path.Ext(mount.Source) != ".sock" && outsideSystemDirs(mount)
+}
+
+func outsideSystemDirs(mount Mount) bool {
 	for _, dir := range []string{"/bin", "/boot", "/dev", "/etc", "/lib", "/lib64", "/proc", "/run", "/sbin", "/sys", "/tmp", "/usr", "/var/run"} {
 		if mount.Source == dir || strings.HasPrefix(mount.Source, dir+"/") {
 			return false

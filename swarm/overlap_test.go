@@ -39,3 +39,21 @@ func TestSingleWriterUpdatesStopFirst(t *testing.T) {
 		}
 	}
 }
+
+func TestWritableHostPathsUpdateStopFirstByDefault(t *testing.T) {
+	for _, c := range []struct {
+		source, target string
+		want           Order
+	}{
+		{"/srv/social.example.org", "/data", StopFirst},
+		{"/srv/n8n", "/home/node/.n8n", StopFirst},
+		{"/srv/app.sock", "/app.sock", StartFirst},
+		{"/etc/localtime", "/etc/localtime", StartFirst},
+	} {
+		mounts := []Mount{{Kind: MountBind, Source: c.source, Target: c.target}}
+		service := Service{Replicas: 1, Ports: []Port{{Target: 80}}, Task: TaskSpec{Mounts: mounts}}
+		if got := service.OrderOf(RolloutPolicy{Order: AutoOrder}); got != c.want {
+			t.Errorf("%s:%s is updated %s, want %s", c.source, c.target, got, c.want)
+		}
+	}
+}
