@@ -212,6 +212,7 @@ func (r *renderer) applyReleaseDefaults(service *swarm.Service) {
 		service.AwaitsPorts = len(service.Ports) > 0 || len(service.Task.HostPorts) > 0 || len(service.Routes) > 0
 		return
 	}
+	service.Exposed = ""
 	for _, policy := range []*swarm.RolloutPolicy{&service.Update, &service.Rollback} {
 		if policy.Order == swarm.AutoOrder {
 			policy.Order = swarm.StopFirst

@@ -35,7 +35,12 @@ func closedPorts(sv *service, t *task) swarm.ClosedPorts {
 		}
 		return sv.from != nil && leadsTo(sv.from, port) && slices.ContainsFunc(sv.all(), func(st *replica) bool { return st.any(lacked) })
 	}
-	return t.Status.Closed.Without(func(port uint16) bool { return !leadsTo(sv.want, port) || t.healthy() && predates(port) })
+	return t.Status.Closed.Without(func(port uint16) bool {
+		if t.healthy() {
+			return !leadsTo(sv.want, port) || predates(port)
+		}
+		return !leadsTo(sv.want, port) && !slices.Contains(sv.want.Exposed.Ports(), port)
+	})
 }
 
 // withClosedPorts returns the replica's task whose ports the rollout waits for, or nil.

@@ -102,6 +102,7 @@ type Startup struct {
 	// ClosedBefore has the ports that the service's last healthy container did not open either.
 	ClosedBefore PortSet `cbor:"502,keyasint,omitempty" json:",omitempty"`
 	// Ports and RoutePorts are those of a new version, whose service may have yet to take them over from another.
+	// RoutePorts also has Service.Exposed.
 	Ports      []Port   `cbor:"503,keyasint,omitempty" json:",omitempty"`
 	RoutePorts []uint16 `cbor:"504,keyasint,omitempty" json:",omitempty"`
 }

@@ -32,7 +32,7 @@ func (s *Service) OrderOf(policy RolloutPolicy) Order {
 // a replica would have to share. A service without traffic may be a worker or a bot that must not run twice.
 func (s *Service) MayOverlapByDefault() bool {
 	forwards := func(r Route) bool { return r.Port != 0 || r.Scheme != SchemeNone && r.Closed == "" } // the image may provide the port
-	receivesTraffic := len(s.Ports) > 0 || slices.ContainsFunc(s.Routes, forwards)
+	receivesTraffic := len(s.Ports) > 0 || s.Exposed != "" || slices.ContainsFunc(s.Routes, forwards)
 	ends := s.Mode.Job() || s.Schedule.Line != "" || s.PreStart != nil
 	hasData := slices.ContainsFunc(s.Task.Mounts, func(m Mount) bool {
 		writesShare := m.Kind == MountFilesystem && !m.ReadOnly && m.Filesystem != "tmpfs"

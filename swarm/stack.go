@@ -142,6 +142,9 @@ type Service struct {
 	// may have become healthy without listening, and must be able to do so again.
 	AwaitsPorts bool `cbor:"500,keyasint,omitempty" json:"-"`
 
+	// Exposed has the ports under expose: of a stateless service that only the services which depend on it call.
+	Exposed PortSet `cbor:"501,keyasint,omitempty" json:"-"`
+
 	// UnsetEnv names the variables that Compose lists without a value, sorted. Task.UnsetEnv has those
 	// that the image may set, so that the others replace no container.
 	UnsetEnv []string `cbor:"310,keyasint,omitempty" json:",omitempty"`

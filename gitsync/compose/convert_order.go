@@ -3,6 +3,7 @@ package compose
 import (
 	"slices"
 
+	"github.com/gitswarm/gitswarm/gitsync/compose/routes"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -12,7 +13,9 @@ func (c *conversion) defaultOrders(stack *swarm.Stack) {
 	for i := range stack.Services {
 		service := &stack.Services[i]
 		hasSidecar := slices.ContainsFunc(stack.Services, func(other swarm.Service) bool { return other.Task.Beside() == service.Name })
+		service.Exposed = c.exposedPorts(stack, service)
 		if hasSidecar || !service.MayOverlapByDefault() { // a sidecar may serve the port, and is replaced afterwards
+			service.Exposed = ""
 			continue
 		}
 		var update, rollback string
@@ -31,4 +34,17 @@ func (c *conversion) defaultOrders(stack *swarm.Stack) {
 			service.Rollback.Order = swarm.AutoOrder
 		}
 	}
+}
+
+// exposedPorts returns the ports of a service that has only clients in its stack, such as a reverse proxy. The key
+// alone is not enough, because a worker may expose its metrics.
+func (c *conversion) exposedPorts(stack *swarm.Stack, service *swarm.Service) swarm.PortSet {
+	calls := func(d swarm.Dependency) bool {
+		return d.Service == service.Name && d.Condition != swarm.ServiceCompleted
+	}
+	hasClient := slices.ContainsFunc(stack.Services, func(other swarm.Service) bool { return slices.ContainsFunc(other.DependsOn, calls) })
+	if !hasClient || len(service.Ports) > 0 || len(service.Routes) > 0 {
+		return ""
+	}
+	return swarm.NewPortSet(routes.PortsOf(c.model.Services[service.Name].Expose))
 }

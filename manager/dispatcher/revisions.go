@@ -25,7 +25,8 @@ type serviceSummary struct {
 	depth     int // see swarm.AssignedTask.Depth
 	dependsOn []swarm.Dependency
 	startup   swarm.Startup
-	ports     []uint16 // see swarm.Service.ClientPorts
+	ports     []uint16 // see swarm.Service.ClientPorts; with the exposed ones
+	exposed   swarm.PortSet
 	hostDirs  []swarm.Mount
 	needed    []swarm.Mount // see hostdir.Needed
 	database  swarm.DatabaseImage
@@ -57,7 +58,8 @@ func (c *revisionCache) load(ctx context.Context, blobs Blobs, content swarm.Dig
 			name: service.Name, spec: service.Spec, manifest: service.Task.Manifest, startup: startup,
 			depth: depthOf(&stack, service.Name, depths), dependsOn: service.DependsOn, hostDirs: hostdir.Mounts(&service),
 			needed:   hostdir.Needed(&stack, &service),
-			database: dbserver.ImageOf(&service), ports: service.ClientPorts(),
+			database: dbserver.ImageOf(&service), exposed: service.Exposed,
+			ports: append(service.ClientPorts(), service.Exposed.Ports()...),
 		})
 	}
 

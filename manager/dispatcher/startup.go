@@ -56,6 +56,9 @@ func completeStartup(task *swarm.AssignedTask, service, healthy serviceSummary) 
 	if task.Spec == healthy.spec || task.Spec != service.spec { // its ports are those of the endpoint
 		startup.Ports, startup.RoutePorts = nil, nil
 	}
+	if service.exposed != "" { // Compose ignores the key, so it may be wrong: only an earlier version shows that it is not
+		startup.RoutePorts, startup.AwaitsPorts = service.exposed.Ports(), service.exposed == healthy.exposed
+	}
 	// A container is also checked for the ports that only the next revision uses.
 	isNew := func(port uint16) bool { return !slices.Contains(healthy.ports, port) }
 	if closed := task.Startup.ClosedBefore; closed != "" {

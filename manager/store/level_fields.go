@@ -510,6 +510,7 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.Volume]("Implicit"):       swarm.DefaultsLevel,
 
 		fieldOf[swarm.Service]("AwaitsPorts"):   swarm.DefaultsLevel,
+		fieldOf[swarm.Service]("Exposed"):       swarm.DefaultsLevel,
 		fieldOf[swarm.Startup]("AwaitsPorts"):   swarm.DefaultsLevel,
 		fieldOf[swarm.Startup]("ClosedBefore"):  swarm.DefaultsLevel,
 		fieldOf[swarm.Startup]("OptionalPorts"): swarm.DefaultsLevel,

@@ -222,7 +222,7 @@ func networkingKeys() []Row {
 		honoured("services.*.dns_search", "default: the node's search domains; `.` means none"),
 		honoured("services.*.links", "SERVICE:NAME adds NAME as an alias for SERVICE on its networks"),
 		refused("services.*.external_links", "cannot link to containers that gitswarm does not manage; use an external network"),
-		honoured("services.*.expose", "informational; all ports are open within a network"),
+		honoured("services.*.expose", "all ports are open within a network; a stateless service that another depends on is updated start-first, and gets traffic once it listens on one of these"),
 		honoured("services.*.ports", ""),
 		honoured("services.*.ports[].name", "makes the port discoverable in DNS as `_NAME._tcp.SERVICE`"),
 		honoured("services.*.ports[].target", ""),
