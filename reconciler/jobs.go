@@ -34,7 +34,7 @@ func (s *situation) idle(sv *service) bool {
 		return false
 	}
 	held := s.markOf(sv.name).Held() && s.isOneShot(sv)
-	return !sv.changed() || held
+	return !sv.changed() || held || s.skipsMigration(sv)
 }
 
 // startsAnew reports whether a replica that has nothing to restart may be filled.

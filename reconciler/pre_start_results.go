@@ -45,13 +45,10 @@ func (s *situation) skipSteps(def *swarm.Service) {
 	}
 }
 
-// skipStepsOfRollback skips the steps if an operator has gone back to an earlier revision. Its
-// migrations have run, and many tools fail on a schema that is newer than they know.
+// skipStepsOfRollback skips the steps if an operator has gone back to an earlier revision.
 func (s *situation) skipStepsOfRollback() {
-	record, to := s.view.Record, s.rollout.To.Revision
-	wasHealthy := func(e swarm.Ended) bool { return e.Phase == swarm.PhaseHealthy && e.To.Revision == to }
-	if to != record.Healthy.Revision && slices.ContainsFunc(record.History, wasHealthy) {
-		for _, sv := range s.services {
+	for _, sv := range s.services {
+		if s.hasMigrated(sv) {
 			s.skipSteps(sv.to)
 		}
 	}

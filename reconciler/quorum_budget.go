@@ -72,6 +72,9 @@ func (st *replica) withPeers() *quorumGroup {
 
 // mayDisrupt reports whether the task may be asked to stop or reload now.
 func (s *judgement) mayDisrupt(t *task) bool {
+	if s.finishesMigration(t) {
+		return false
+	}
 	if t.replica == nil || len(t.replica.groups) == 0 || !t.available() {
 		return true
 	}

@@ -93,7 +93,7 @@ func (s *step) show(waits string) {
 		return
 	}
 	s.rollout.Phase = swarm.PhaseProgressing
-	s.rollout.Why = cmp.Or(refused, s.stepStatus(), s.stopsFirstForRoom(), s.restarting(), s.portWait(), s.verificationWait(), waits)
+	s.rollout.Why = cmp.Or(refused, s.stepStatus(), s.migrationWait(), s.stopsFirstForRoom(), s.restarting(), s.portWait(), s.verificationWait(), waits)
 }
 
 // beganAny reports whether the rollout has brought any replica a task.

@@ -295,7 +295,7 @@ func (s *situation) migrations() (names []string) {
 	}
 	if target := s.content(s.rollout.To); target != nil {
 		for _, sv := range s.services {
-			if sv.changed() && target.Awaits(sv.name) {
+			if sv.changed() && target.Awaits(sv.name) && !s.hasMigrated(sv) {
 				names = append(names, sv.name)
 			}
 		}
