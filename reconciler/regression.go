@@ -97,7 +97,9 @@ func (s *step) compareResponses(sv *service, before swarm.Responses, now observa
 		found.evidence = fmt.Sprintf("%d of %d requests failed, against %d of %d before the change",
 			now.Visitors.Failed, now.Visitors.Requests, before.Visitors.Failed, before.Visitors.Requests)
 	}
-	if found.evidence != "" || (now.Ongoing || now.Overdue) && patient {
+	// With few visitors, a pause in the errors does not show that a migration has left every page working.
+	mayContinue := now.Ongoing || now.Overdue || len(s.migrations()) > 0
+	if found.evidence != "" || mayContinue && patient {
 		found.text = cmp.Or(found.text, "more of them fail than before")
 	}
 	return found
