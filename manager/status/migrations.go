@@ -32,12 +32,19 @@ func (s Snapshot) migrationProblems(r swarm.StackRecord) (found []Problem) {
 		if len(volumes) == 0 && errorsPersist(r, e) {
 			volumes = s.dependencyVolumes(r, scope.Migrations)
 		}
-		cause, since := codeRolledBack, e.Over
+		cause, since, migrated := codeRolledBack, e.Over, e.Over
+		if e.Phase == swarm.PhaseFailed {
+			cause = codeRolloutFailed
+		}
+		if last := len(e.PreStart) - 1; last >= 0 { // a failed rollback continues after a restore, and ends later
+			migrated = cmp.Or(e.PreStart[last].Ended, migrated)
+		}
 		if q, ok := manualRollback(r, e); ok {
 			cause, since = codeRolledBackManually, slices.MaxFunc([]time.Time{since, q.At}, time.Time.Compare)
+			migrated = since
 		}
 		for _, volume := range volumes {
-			if slices.Contains(reported, volume) || s.restoredSince(volume, since) {
+			if slices.Contains(reported, volume) || s.restoredSince(volume, migrated) {
 				continue
 			}
 			problem := s.migrationProblem(r, e, scope.Migrations[0].Name, volume)
@@ -81,7 +88,8 @@ func rolledBackRollouts(r swarm.StackRecord) (undone []swarm.Ended) {
 	for i, e := range r.History {
 		switch {
 		case e.To.Content != r.Healthy.Content:
-			if len(undone) > 0 || e.Phase == swarm.PhaseRolledBack || isManual(i) {
+			rollbackFailed := e.Phase == swarm.PhaseFailed && r.Healthy.Content != ""
+			if len(undone) > 0 || e.Phase == swarm.PhaseRolledBack || rollbackFailed || isManual(i) {
 				undone = append(undone, e)
 			}
 		case e.Phase != swarm.PhaseHealthy || e.Operator != "":
