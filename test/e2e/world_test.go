@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -72,35 +71,6 @@ func pushImages(l *lab.Lab) error {
 		}
 	}
 	return nil
-}
-
-// testSlots are for tests of one kind, of which so many run at a time. Most of a test's
-// time is spent waiting, so several kinds run beside each other.
-type testSlots chan struct{}
-
-// cores is capped, because the tests share memory and kernel limits such as inotify instances.
-var cores = min(runtime.NumCPU(), 4)
-
-var (
-	onFive    = make(testSlots, 1)               // the hosts that tests of a cluster share
-	onHosts   = make(testSlots, max(1, cores/2)) // hosts of the test's own
-	onMachine = make(testSlots, cores)           // a daemon on this machine
-)
-
-// take waits for a free slot. test/report subtracts the wait from the test's duration.
-func (l testSlots) take(t *testing.T) {
-	t.Parallel()
-	began := time.Now()
-	l <- struct{}{}
-	t.Attr("queued", time.Since(began).String())
-	t.Cleanup(func() { <-l })
-}
-
-// releaseWhile lets another test have the slot for as long as one waits.
-func (l testSlots) releaseWhile(wait func()) {
-	<-l
-	defer func() { l <- struct{}{} }()
-	wait()
 }
 
 // A world is one daemon and one repository, for one test.
