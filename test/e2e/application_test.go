@@ -39,23 +39,19 @@ func TestRealApplicationLosesNoRowsOrRequests(t *testing.T) {
 	a.expectEveryRow(a.stopLoad(t))
 }
 
-// newSoftwareCluster starts a cluster of three managers whose registry has the images of
-// lab.PushSoftware.
-func newSoftwareCluster(t *testing.T) *cluster {
+// newManagerCluster starts a cluster of three managers.
+func newManagerCluster(t *testing.T) *cluster {
 	t.Helper()
-	onHosts.take(t)
-	c := &cluster{hosts: &hosts{}, t: t}
-	t.Cleanup(func() {
-		if t.Failed() {
-			c.explain()
-		}
-		must(t, c.close())
-	})
-	var err error
-	c.Cluster, err = shared.NewCluster(managers)
-	must(t, err)
-	must(t, c.PushSoftware(t.Context()))
-	must(t, c.start())
+	c := newImageCluster(t, managers, managers)
+	must(t, c.settle())
+	return c
+}
+
+// newSoftwareCluster is like newManagerCluster, and pushes images with lab.PushSoftware.
+func newSoftwareCluster(t *testing.T, images ...string) *cluster {
+	t.Helper()
+	c := newManagerCluster(t)
+	must(t, c.PushSoftware(t.Context(), images...))
 	return c
 }
 

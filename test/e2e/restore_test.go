@@ -28,7 +28,7 @@ volumes: {data: {}, logs: {}}
 `
 
 func TestRestoreIsInvisibleUntilItIsVerified(t *testing.T) {
-	c := newSoftwareCluster(t)
+	c := newSoftwareCluster(t, "postgres")
 	must(t, c.repo.Write(map[string]string{"store/compose.yaml": fmt.Sprintf(shopWithMigrations, c.Registry)}))
 	commit, err := c.repo.Push("store: begin")
 	must(t, err)

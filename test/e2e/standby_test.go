@@ -15,7 +15,7 @@ import (
 // TestServiceSurvivesDrainAndLossOfItsNode drains the node of a volume, and then cuts the new node off
 // while the service runs there. Finally, it switches over to the new standby copy.
 func TestServiceSurvivesDrainAndLossOfItsNode(t *testing.T) {
-	c := newSoftwareCluster(t)
+	c := newManagerCluster(t)
 	const file = `services:
   db:
     image: %s/app:v1

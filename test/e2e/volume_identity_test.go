@@ -12,13 +12,13 @@ import (
 // TestServiceDoesNotStartOnMissingVolume restarts a service right after its volume directory is
 // moved away. The node must refuse to start it even before the managers learn of the loss.
 func TestServiceDoesNotStartOnMissingVolume(t *testing.T) {
-	c := newSoftwareCluster(t)
-	const file = "services:\n  notes: {image: %s/postgres:debian, entrypoint: [sleep, 1d], init: true, volumes: [\"notes:/notes\"], " + instant + "}\nvolumes: {notes: {}}\n"
+	c := newManagerCluster(t)
+	const file = "services:\n  notes: {image: %s/app:v1, volumes: [\"notes:/notes\"], " + instant + "}\nvolumes: {notes: {}}\n"
 	must(t, c.repo.Write(map[string]string{"desk/compose.yaml": fmt.Sprintf(file, c.Registry)}))
 	commit, err := c.repo.Push("desk: begin")
 	must(t, err)
 	c.on(c.leader(), 0, "status", "desk", "--wait", "--revision", commit, "--timeout", "4m")
-	c.on(c.leader(), 0, "exec", "desk/notes", "--", "sh", "-c", "echo first >/notes/page")
+	c.on(c.leader(), 0, "exec", "desk/notes", "--", "/app", "write", "/notes/page", "first")
 	prints := func(want string, args ...string) func() bool {
 		return func() bool {
 			output, _ := c.leader().Run(t.Context(), args...)
@@ -48,7 +48,7 @@ func TestServiceDoesNotStartOnMissingVolume(t *testing.T) {
 	must(t, os.Rename(volumePath(volumeHost, ".elsewhere"), volume))
 	c.until("status offers the files", prints("gitswarm volume adopt desk/notes --node "+volumeHost.Name, "status"))
 	c.on(c.leader(), 0, "volume", "adopt", "desk/notes", "--node", volumeHost.Name)
-	c.until("the service has its data", prints("first", "exec", "desk/notes", "--", "cat", "/notes/page"))
+	c.until("the service has its data", prints("first", "exec", "desk/notes", "--", "/app", "cat", "/notes/page"))
 	c.on(c.leader(), 0, "scale", "desk/notes=2", "--wait")
-	expect(t, "a second replica", c.on(c.leader(), 0, "exec", "desk/notes.2", "--", "cat", "/notes/page"), "first")
+	expect(t, "a second replica", c.on(c.leader(), 0, "exec", "desk/notes.2", "--", "/app", "cat", "/notes/page"), "first")
 }
