@@ -25,7 +25,7 @@ const (
 	rowsFile       = "/rows/table"
 	cellTimeout    = time.Minute
 
-	exitRolledBack, exitNeedsApproval = 2, 6
+	exitRolledBack, exitInvalid, exitNeedsApproval = 2, 4, 6
 )
 
 // Values of mountTable.service that remove it.
@@ -86,7 +86,7 @@ func (m *mountTable) prepare() {
 		must(m.t, m.PushProgram(shared.App, declaresVolume+":"+version, config))
 	}
 	for _, h := range m.Hosts {
-		m.startHost(h)
+		startWithOwnMnt(m.t, h)
 	}
 	must(m.t, m.Form(1, lab.Typed(m.t.Context())))
 	var url string
@@ -108,13 +108,13 @@ func (m *mountTable) prepare() {
 	})
 }
 
-// startHost gives a host that has just booted its own /mnt, and starts its daemon.
-func (m *mountTable) startHost(h *lab.Host) {
+// startWithOwnMnt gives a host that has just booted its own /mnt, and starts its daemon.
+func startWithOwnMnt(t *testing.T, h *lab.Host) {
 	dir := filepath.Join(h.Dir, "mnt")
-	must(m.t, os.MkdirAll(dir, 0o755))
-	_, err := h.Exec(m.t.Context(), "mount", "--no-mtab", "--bind", dir, "/mnt")
-	must(m.t, err)
-	must(m.t, h.StartDaemon(m.t.Context()))
+	must(t, os.MkdirAll(dir, 0o755))
+	_, err := h.Exec(t.Context(), "mount", "--no-mtab", "--bind", dir, "/mnt")
+	must(t, err)
+	must(t, h.StartDaemon(t.Context()))
 }
 
 // report ends an event with one subtest for each cell.

@@ -232,7 +232,7 @@ func (m *mountTable) nodeRemoval() {
 
 func (m *mountTable) bootWorker() {
 	must(m.t, m.worker.Boot())
-	m.startHost(m.worker)
+	startWithOwnMnt(m.t, m.worker)
 	m.until("the worker is ready", func() bool { return m.connected(m.worker) })
 }
 
