@@ -23,15 +23,14 @@ const (
 )
 
 func TestOnlyMistakesAreRolledBack(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1)
+	must(t, c.PushWebApplications(t.Context()))
 	t.Run("wordpress-published", func(t *testing.T) {
 		t.Parallel()
 		s := &site{cluster: c, app: applications[0], stack: "wordpress-published", port: "8080"}
 		s.edits = []edit{{"x-gitswarm:\n      http: {host: " + s.domain() + ", port: 80, redirect: false}", `ports: ["8080:80"]`}}
-		s.deploy(t)
-		s.awaitFrontPage(t)
-		s.installWordPress(t)
-		s.expectServes(t, 1)
+		s.setUp(t)
 		for _, m := range []mistake{s.app.mistakes[0], {"target port", edit{"8080:80", "8080:81"}}} {
 			t.Run("other/"+m.name, func(t *testing.T) { s.expectRollback(t, m.edit) })
 		}
@@ -45,9 +44,7 @@ func TestOnlyMistakesAreRolledBack(t *testing.T) {
 			s := &site{cluster: c, app: app, stack: app.name + "-" + traffic}
 			t.Run(s.stack, func(t *testing.T) {
 				t.Parallel()
-				s.deploy(t)
-				app.install(s, t)
-				s.expectServes(t, 1)
+				s.setUp(t)
 				if traffic == "visited" {
 					s.visit(t)
 				}

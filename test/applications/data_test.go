@@ -38,6 +38,7 @@ type dataSite struct {
 func TestDataSurvivesByFollowingStatus(t *testing.T) {
 	bucket := seaweed.StartForTest(t)
 	c := newCluster(t, 2)
+	must(t, c.PushWebApplications(t.Context()))
 	must(t, c.PushSoftware(t.Context(), "postgres"))
 	worker := c.Hosts[1]
 
@@ -154,9 +155,16 @@ func (s *dataSite) expectAllTexts(t *testing.T) {
 	}
 }
 
-// followStatus waits until status suggests a restore for the stack, and runs such commands until it suggests no
-// more. The site must then have all its texts.
+// followStatus runs the restores that status suggests. The site must then have all its texts.
 func (s *dataSite) followStatus(t *testing.T) {
+	s.runSuggestedRestores(t)
+	s.awaitFrontPage(t)
+	s.expectAllTexts(t)
+}
+
+// runSuggestedRestores waits until status suggests a restore for the stack, and runs such commands until it suggests
+// no more.
+func (s *site) runSuggestedRestores(t *testing.T) {
 	s.awaitStatus(t, "status suggests a restore", func(page status.Status) bool { return s.suggestedRestore(page) != "" })
 	var done []string
 	for command := s.suggestedRestore(s.status(t)); command != ""; command = s.suggestedRestore(s.status(t)) {
@@ -168,12 +176,10 @@ func (s *dataSite) followStatus(t *testing.T) {
 		s.shell(t, command)
 		done = append(done, command)
 	}
-	s.awaitFrontPage(t)
-	s.expectAllTexts(t)
 }
 
 // suggestedRestore returns the first command that status offers to get the stack's data back.
-func (s *dataSite) suggestedRestore(page status.Status) string {
+func (s *site) suggestedRestore(page status.Status) string {
 	for _, p := range page.Problems {
 		commands := []string{p.Command}
 		if p.Advice != nil {

@@ -63,7 +63,6 @@ func newCluster(t *testing.T, nodes int) *cluster {
 		}
 		must(t, c.Close())
 	})
-	must(t, c.PushWebApplications(t.Context()))
 	must(t, c.addClientAddresses(t.Context()))
 	repo, url, err := c.NewRepo("repo")
 	must(t, err)

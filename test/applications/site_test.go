@@ -80,6 +80,8 @@ type site struct {
 	stack string
 	port  string // published, or "" for a route
 	edits []edit // part of every release
+
+	requestTimeout time.Duration // optional; shorter than the browser's
 }
 
 func (s *site) domain() string { return strings.TrimSuffix(s.stack+".example.org:"+s.port, ":") }
@@ -110,8 +112,9 @@ func (s *site) commit(t *testing.T, edits ...edit) string {
 	return s.push(t, files)
 }
 
+// wait allows for the default progress_deadline and a rollback.
 func (s *site) wait(t *testing.T, commit string) (output string, exit int) {
-	return s.node.Run(t.Context(), "status", s.stack, "--wait", "--revision", commit, "--timeout", "5m")
+	return s.node.Run(t.Context(), "status", s.stack, "--wait", "--revision", commit, "--timeout", "12m")
 }
 
 func (c *cluster) run(t *testing.T, args ...string) string {
@@ -130,6 +133,19 @@ func (s *site) deploy(t *testing.T, edits ...edit) {
 		logs, _ := s.node.Run(t.Context(), "logs", s.stack, "--tail", "15")
 		t.Fatalf("--wait exited with %d for a good release:\n%s\n%s", exit, output, logs)
 	}
+}
+
+// installations limits how many sites create their database at once, which takes more CPU time than a release.
+var installations = make(chan struct{}, 4)
+
+// setUp deploys and installs the application.
+func (s *site) setUp(t *testing.T) {
+	t.Helper()
+	installations <- struct{}{}
+	defer func() { <-installations }()
+	s.deploy(t)
+	s.app.install(s, t)
+	s.expectServes(t, 1)
 }
 
 func (s *site) awaitFrontPage(t *testing.T) {

@@ -3,6 +3,7 @@
 package applications
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -62,7 +63,9 @@ func (s *site) get(ctx context.Context, client int, path string) (status int, bo
 	if err != nil {
 		return 0, err.Error()
 	}
-	response, err := s.browser(client).Do(request)
+	browser := s.browser(client)
+	browser.Timeout = cmp.Or(s.requestTimeout, browser.Timeout)
+	response, err := browser.Do(request)
 	if err != nil {
 		return 0, err.Error()
 	}
@@ -84,7 +87,10 @@ func (s *site) keepRequesting(t *testing.T, interval time.Duration, next func(n 
 		defer tick.Stop()
 		for n := 0; t.Context().Err() == nil; n++ {
 			client, path := next(n)
-			status, _ := s.get(t.Context(), client, path)
+			status, body := s.get(t.Context(), client, path)
+			if status == 0 && t.Context().Err() == nil {
+				t.Logf("no response at %s: %s", time.Now().Format(time.StampMilli), body)
+			}
 			mu.Lock()
 			statuses[status]++
 			mu.Unlock()
