@@ -374,7 +374,7 @@ test-workflows: setup-data ## the tests behind the tag "workflows": up, environm
 	@gitea=$$(scripts/gitea) && PATH="$$gitea:$$PATH" scripts/test-tag workflows
 
 .PHONY: test-applications
-test-applications: setup-data ## WordPress, MediaWiki and Gitea through mistakes, good releases, bad migrations and a lost disk (needs root; up to 35 minutes; RUN=REGEXP selects stacks of the first two)
+test-applications: setup-data ## WordPress, MediaWiki, Gitea and nginx through mistakes, good releases, bad migrations and a lost disk (needs root; up to 35 minutes; RUN=REGEXP selects stacks of the first two)
 	@scripts/databases gitea
 	go test -tags applications -count=1 -vet=off -v -timeout 60m ./test/applications $(if $(RUN),-run='Mistakes/$(RUN)')
 
