@@ -5,12 +5,14 @@ package applications
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
 	"github.com/gitswarm/gitswarm/manager/status"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 const (
@@ -50,7 +52,7 @@ func TestOnlyMistakesAreRolledBack(t *testing.T) {
 				}
 				for _, m := range app.mistakes {
 					if !t.Run("mistake/"+m.name, func(t *testing.T) { s.expectRollback(t, m.edit) }) {
-						return // the next one needs a site that works
+						s.expectServes(t, 1) // the next one needs a site that works
 					}
 				}
 				s.deployGoodReleases(t)
@@ -86,10 +88,7 @@ func (s *site) expectRollback(t *testing.T, mistake edit) {
 		case <-done:
 			waiting = false
 		case <-time.After(3 * time.Second):
-			if reported > 0 {
-				continue
-			}
-			if p, found := s.failingRequests(t); found && p.Since.After(pushed.Add(-time.Second)) {
+			if reported == 0 && s.reportsMistake(t, pushed) {
 				reported = time.Since(pushed)
 			}
 		}
@@ -103,6 +102,17 @@ func (s *site) expectRollback(t *testing.T, mistake edit) {
 		t.Errorf("the mistake was neither rolled back nor reported within %s:\n%s", detectionLimit, output)
 	}
 	s.expectServes(t, 1)
+}
+
+// reportsMistake reports whether status shows failing requests or a rollback. An application that never listens gets
+// no requests, so only the rollback shows its mistake.
+func (s *site) reportsMistake(t *testing.T, pushed time.Time) bool {
+	page := s.status(t)
+	failing := func(p status.Problem) bool { return s.isFailingRequests(p) && p.Since.After(pushed.Add(-time.Second)) }
+	rollsBack := func(stack status.Stack) bool {
+		return stack.Name == s.stack && stack.Rollout != nil && stack.Rollout.Phase == string(swarm.PhaseRollingBack)
+	}
+	return slices.ContainsFunc(page.Problems, failing) || slices.ContainsFunc(page.Stacks, rollsBack)
 }
 
 func withVariables(pairs ...string) edit {

@@ -182,11 +182,15 @@ func (c *cluster) status(t *testing.T) (page status.Status) {
 func (s *site) failingRequests(t *testing.T) (status.Problem, bool) {
 	t.Helper()
 	for _, p := range s.status(t).Problems {
-		if p.Code == "requests-failing" && p.Subject == s.stack {
+		if s.isFailingRequests(p) {
 			return p, true
 		}
 	}
 	return status.Problem{}, false
+}
+
+func (s *site) isFailingRequests(p status.Problem) bool {
+	return p.Code == "requests-failing" && p.Subject == s.stack
 }
 
 func (s *site) installWordPress(t *testing.T) {
