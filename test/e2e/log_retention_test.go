@@ -65,7 +65,10 @@ func TestAnOldLineIsFoundAfterManyDeploymentsAndACrashLoop(t *testing.T) {
 	expect(t, "the logs of two stacks", w.run(0, "logs", "shop/web", "blog/web"), "shop/web.1.", "blog/web.1.")
 
 	renamed := "x-gitswarm: {was: shop}\n" + release("last", "")
+	w.wait(w.push(map[string]string{"shop/compose.yaml": release("last", "")}), 0)
+	keptTask := w.healthy("shop/web")[0].ID
 	w.wait(w.push(map[string]string{"shop/compose.yaml": "", "store/compose.yaml": renamed}), 0)
+	expect(t, "the log of a task that has kept its ID", w.run(0, "logs", keptTask), "started last")
 	expect(t, "the log of the renamed stack", search("store/web"), "order-4711")
 	expect(t, "the log of its first task", search(strings.Replace(firstTask, "shop/", "store/", 1)), "order-4711")
 	w.wait(w.push(map[string]string{"store/compose.yaml": strings.Replace(renamed, "web:", "front:", 1)}), 0)
