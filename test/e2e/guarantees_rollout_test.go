@@ -88,6 +88,16 @@ func replacesReplicasInTurn(s *plainStack) {
 	}
 }
 
+func servesWhileContainerPortChanges(s *plainStack) {
+	s.deploy(plainWeb("v1"))
+	s.untilServes("v1")
+	leave := s.visit("", s.port)
+	s.deploy(strings.Replace(plainWeb("v2", "environment: {APP_PORT: 8081, APP_SLOW_START: 1s}"), ":8080", ":8081", 1))
+	s.untilRuns(1)
+	leave()
+	s.untilServes("v2")
+}
+
 // Traefik labels are the only way for a plain file to have a domain.
 func servesDomainDuringUpdate(s *plainStack) {
 	const domain, site = "shop.example.org", `services:

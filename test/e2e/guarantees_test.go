@@ -12,6 +12,7 @@ var guaranteeClaims = []struct {
 	{guarantee: "Pre-flight checks", claim: "memory", test: waitsForMemory},
 	{guarantee: "Pre-flight checks", claim: "port", test: waitsForPort},
 	{guarantee: "One replica at a time", claim: "port", test: replacesReplicasInTurn},
+	{guarantee: "One replica at a time", claim: "new container port", test: servesWhileContainerPortChanges},
 	{guarantee: "One replica at a time", claim: "domain", test: servesDomainDuringUpdate},
 	{guarantee: "One replica at a time", claim: "no room", test: updatesWithoutRoomForBoth},
 	{guarantee: "One replica at a time", claim: "worker", test: neverRunsWorkerTwice},
