@@ -15,9 +15,9 @@ type Handovers struct {
 	Receivers      map[string][]string // within the stack, by giver
 	Displaced      []string            // services of a removed stack that stop first, because another stack takes their data
 
-	// Gives means that another stack takes a claim from this one. If this stack has to go first, there is no wait,
-	// but it still serves the claim until then.
-	Gives bool
+	// Gives lists the services from which another stack takes a claim. If this stack has to go first, there is no
+	// wait, but they still serve their claims until then.
+	Gives []string
 
 	// Takes means that the stack has yet to get a claim that another service has, or shares with it.
 	Takes bool

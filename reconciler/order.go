@@ -14,6 +14,9 @@ func (s *comparison) order(st *replica, g target) swarm.Order {
 	if sv.inQuorum || exclusive(g.def) || sv.sharesImplicitData(g.def) { // two containers would claim one identity, or write the same files
 		return swarm.StopFirst
 	}
+	if s.servesUntilHandover(sv) {
+		return swarm.StartFirst
+	}
 	if !sv.back {
 		return orderBeside(g.def, g.def.Update, sv.from)
 	}
@@ -27,6 +30,20 @@ func (s *comparison) order(st *replica, g target) swarm.Order {
 		}
 	}
 	return orderBeside(g.def, policy, sv.to)
+}
+
+// servesUntilHandover reports whether a stateless server gives its last route or port to another stack. Its new
+// version looks like a worker, but has the traffic until the receiver is ready, so it keeps the default order.
+func (s *comparison) servesUntilHandover(sv *service) bool {
+	if sv.from == nil || sv.to == nil || !slices.Contains(s.view.Handovers.Gives, sv.name) {
+		return false
+	}
+	if sv.from.Update.Order != swarm.AutoOrder || len(sv.to.Routes)+len(sv.to.Ports) > 0 {
+		return false
+	}
+	serving := *sv.to
+	serving.Routes, serving.Ports = sv.from.Routes, sv.from.Ports
+	return !sv.sharesImplicitData(sv.to) && orderBeside(&serving, sv.from.Update, sv.from) == swarm.StartFirst
 }
 
 // orderBeside returns the order of a policy, given the service's other version, which may be nil. By default, two

@@ -59,7 +59,7 @@ func (s *situation) isRouted(sv *service, def *swarm.Service) bool {
 	if s.forwards(def) {
 		return true
 	}
-	keepsOldRoutes := s.awaitsPeer() || s.view.Handovers.Gives
+	keepsOldRoutes := s.awaitsPeer() || len(s.view.Handovers.Gives) > 0
 	return keepsOldRoutes && sv.from != nil && s.forwards(sv.from)
 }
 

@@ -39,7 +39,10 @@ func (p *Placer) Handovers(view *store.View, stack reconciler.View) (result reco
 			result.Receivers[giver.Name] = append(result.Receivers[giver.Name], receiver.Name)
 		}
 	}
-	result.Givers, result.Gives = h.servingGivers(added), len(h.outgoing(dropped...)) > 0
+	result.Givers = h.servingGivers(added)
+	for _, m := range h.outgoing(dropped...) {
+		result.Gives = append(result.Gives, m.from.service.Name())
+	}
 	hasHost := func(m move) bool { return m.to.host != "" }
 	result.Takes = len(result.Receivers) > 0 || slices.ContainsFunc(h.incoming(added...), hasHost)
 	givers := h.awaitedGivers(added)
