@@ -12,7 +12,8 @@ var plainOperations = []operation{
 	{2, withGit, "commit bump {site}\ngitswarm rollback {site-stack} --wait"},
 	{2, withGit, "commit set {port-server|plain-worker} tag={version}\ngitswarm rollback shop --wait"},
 	{2, withGit, "edit bump {site|port-server|plain-worker}\ncommit set {service} tag=bad"},
-	{1, withGit, hurry + "commit set {=port-server|plain-worker} tag={version|bad}\ncommit bump {=port-server|plain-worker}"},
+	{1, withGit, hurry + "commit set {=port-server|plain-worker} tag={version|bad}\n" +
+		"commit bump {=port-server|plain-worker}"},
 	{1, withGit, "gitswarm restart {site|port-server|plain-worker} --wait"},
 }
 

@@ -68,7 +68,9 @@ func (w *world) checkWorker(s event) {
 	replicaOf := func(c container) string { return c.id[:strings.LastIndex(c.id, ".")] }
 	scaled := slices.ContainsFunc(w.script, func(line string) bool { return strings.Contains(line, "gitswarm scale ") })
 	at := slices.IndexFunc(s.others, func(other container) bool {
-		sameService := w.hasRole(other, workerRole) && other.service() == s.service()
+		sameProgram := other.identity() == s.identity() && (other.env["BUILT"] == "") == (s.env["BUILT"] == "")
+		renamed := sameProgram && other.stack() == s.stack()
+		sameService := w.hasRole(other, workerRole) && (other.service() == s.service() || renamed)
 		return sameService && (!scaled || replicaOf(other) == replicaOf(s.container))
 	})
 	if w.applies("worker") && at >= 0 {
