@@ -15,7 +15,7 @@ func TestWhatMapsLeadToIsThereBeforeAndAfter(t *testing.T) {
 		table := hostTable(ip4)
 		f := front{port: swarm.Port{Target: 80, Published: 8080}}
 		for i := range backends {
-			f.add(ip4, fmt.Sprintf("10.0.0.%d", i+1))
+			f.add(ip4, fmt.Sprintf("10.0.0.%d", i+1), f.port.Target)
 		}
 		table.distribute(ip4, "", "tcp . 8080", f.backends)
 		return table

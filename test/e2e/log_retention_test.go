@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -66,7 +68,7 @@ func TestAnOldLineIsFoundAfterManyDeploymentsAndACrashLoop(t *testing.T) {
 
 	renamed := "x-gitswarm: {was: shop}\n" + release("last", "")
 	w.wait(w.push(map[string]string{"shop/compose.yaml": release("last", "")}), 0)
-	keptTask := w.healthy("shop/web")[0].ID
+	keptTask := slices.Collect(maps.Keys(w.healthy("shop/web")))[0]
 	w.wait(w.push(map[string]string{"shop/compose.yaml": "", "store/compose.yaml": renamed}), 0)
 	expect(t, "the log of a task that has kept its ID", w.run(0, "logs", keptTask), "started last")
 	expect(t, "the log of the renamed stack", search("store/web"), "order-4711")
