@@ -18,7 +18,12 @@ func TestTheJournalOfASingleDatabaseFileFollowsIt(t *testing.T) {
 	volume := swarm.NewVolumeID(s.stack, "db.json")
 	stop := func(c Container) {
 		t.Helper()
-		if err := s.r.Stop(t.Context(), c.ID, "KILL", time.Second); err != nil {
+		l, err := s.r.alive(c.ID)
+		if err != nil {
+			t.Fatal(err)
+		}
+		// The cleanup outlasts Stop, and keeps any journal that is missing.
+		if err := errors.Join(s.r.Stop(t.Context(), c.ID, "KILL", time.Second), l.awaitCleanup(t.Context())); err != nil {
 			t.Fatal(err)
 		}
 	}
