@@ -2,7 +2,6 @@ package reconciler
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -49,14 +48,6 @@ func (s *situation) isSoleWorker(sv *service, def *swarm.Service) bool {
 
 // sameProgram ignores the image's version, and the name of a built image, which is that of its service.
 func sameProgram(a, b *swarm.Service) bool {
-	sameImage := a.BuildID != "" && b.BuildID != "" || imageRepository(a.Task.Image) == imageRepository(b.Task.Image)
+	sameImage := a.BuildID != "" && b.BuildID != "" || swarm.RepositoryOf(a.Task.Image) == swarm.RepositoryOf(b.Task.Image)
 	return sameImage && slices.Equal(a.Task.Entrypoint, b.Task.Entrypoint) && slices.Equal(a.Task.Command, b.Task.Command)
-}
-
-func imageRepository(image string) string {
-	name, _, _ := strings.Cut(image, "@")
-	if colon := strings.LastIndexByte(name, ':'); colon > strings.LastIndexByte(name, '/') {
-		return name[:colon]
-	}
-	return name
 }

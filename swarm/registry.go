@@ -72,6 +72,23 @@ func RegistryHost(address string) string {
 	return host
 }
 
+// SplitImage cuts an image reference into parts that keep their separators, such as "nginx", ":1.29" and "".
+func SplitImage(image string) (repository, tag, digest string) {
+	if at := strings.IndexByte(image, '@'); at >= 0 {
+		image, digest = image[:at], image[at:]
+	}
+	if at := strings.LastIndexByte(image, ':'); at > strings.LastIndexByte(image, '/') {
+		image, tag = image[:at], image[at:]
+	}
+	return image, tag, digest
+}
+
+// RepositoryOf returns an image reference without its tag and digest.
+func RepositoryOf(image string) string {
+	repository, _, _ := SplitImage(image)
+	return repository
+}
+
 // RegistryOf is the RegistryHost of an image's name. As docker has it, what
 // stands before the first slash is a registry if it looks like a host.
 func RegistryOf(image string) string {

@@ -78,7 +78,7 @@ func findProduct(matches func(*product) bool) *product {
 func productOf(service *swarm.Service) *product {
 	name, facts := imageName(&service.Task), &service.Image
 	if service.Build == nil { // a built image is named after its service
-		repository := repositoryOf(&service.Task)
+		repository := swarm.RepositoryOf(service.Task.Image)
 		named := findProduct(func(p *product) bool {
 			return slices.ContainsFunc(p.images, func(image string) bool {
 				return name == image || strings.Contains(image, "/") && strings.HasSuffix(repository, image)
@@ -107,13 +107,4 @@ func (p *product) isDeclaredBy(facts *swarm.ImageFacts) bool {
 	return listens && stores || versioned && serves
 }
 
-// repositoryOf returns a spec's image without its tag and digest.
-func repositoryOf(spec *swarm.TaskSpec) string {
-	image, _, _ := strings.Cut(spec.Image, "@")
-	if colon := strings.LastIndexByte(image, ':'); colon > strings.LastIndexByte(image, '/') {
-		return image[:colon]
-	}
-	return image
-}
-
-func imageName(spec *swarm.TaskSpec) string { return path.Base(repositoryOf(spec)) }
+func imageName(spec *swarm.TaskSpec) string { return path.Base(swarm.RepositoryOf(spec.Image)) }

@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // maxTrials limits how often a stack is loaded to find one replacement.
@@ -27,20 +29,9 @@ func (r replacement) apply(data []byte) []byte {
 // strategies returns the sequences of references that lead from one image to another: in one step,
 // or part by part, because the name, the tag and the digest may each come from a variable.
 func strategies(from, to string) [][]string {
-	_, oldTag, oldDigest := split(from)
-	name, tag, _ := split(to)
+	_, oldTag, oldDigest := swarm.SplitImage(from)
+	name, tag, _ := swarm.SplitImage(to)
 	return [][]string{{to}, {name + oldTag + oldDigest, name + tag + oldDigest, to}}
-}
-
-// split cuts an image reference into parts that keep their separators.
-func split(image string) (name, tag, digest string) {
-	if at := strings.IndexByte(image, '@'); at >= 0 {
-		image, digest = image[:at], image[at:]
-	}
-	if at := strings.LastIndexByte(image, ':'); at > strings.LastIndexByte(image, '/') {
-		image, tag = image[:at], image[at:]
-	}
-	return image, tag, digest
 }
 
 // difference is the part of an image reference that changes, with the text around it.

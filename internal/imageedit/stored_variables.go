@@ -10,6 +10,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/internal/util/envfile"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // storedVariables returns what the cluster adds to a stack's files.
@@ -86,7 +87,7 @@ func matchStandIns(pattern string, names []string, image string) map[string]stri
 		expression = strings.Replace(expression, regexp.QuoteMeta(envfile.StandIn(name)), "(.+)", 1)
 	}
 	// A digest is tried last as part of the final variable, so that its colon does not split a name from a tag.
-	name, tag, digest := split(image)
+	name, tag, digest := swarm.SplitImage(image)
 	matcher := regexp.MustCompile("^" + expression + "$")
 	match := matcher.FindStringSubmatch(name + tag)
 	if match != nil && strings.HasSuffix(pattern, ">") {

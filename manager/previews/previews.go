@@ -210,13 +210,7 @@ func inRepository(image, allowed string) bool {
 // SameRepository reports whether two images differ at most in their tag or digest.
 func SameRepository(a, b string) bool { return repositoryOf(a) == repositoryOf(b) }
 
-func repositoryOf(image string) string {
-	image, _, _ = strings.Cut(image, "@")
-	if colon := strings.LastIndexByte(image, ':'); colon > strings.LastIndexByte(image, '/') {
-		image = image[:colon]
-	}
-	return normalizeImageRef(image)
-}
+func repositoryOf(image string) string { return normalizeImageRef(swarm.RepositoryOf(image)) }
 
 // Registry returns the registry host of an image reference.
 func Registry(image string) string {

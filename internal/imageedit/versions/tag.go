@@ -22,11 +22,9 @@ type Reference struct {
 
 // ParseReference splits a valid image reference.
 func ParseReference(image string) Reference {
-	name, digest, _ := strings.Cut(image, "@")
-	ref := Reference{Name: name, Digest: swarm.Digest(digest)}
-	if colon := strings.LastIndexByte(name, ':'); colon > strings.LastIndexByte(name, '/') {
-		ref.Name, ref.Tag = name[:colon], name[colon+1:]
-	} else if digest == "" {
+	name, tag, digest := swarm.SplitImage(image)
+	ref := Reference{Name: name, Tag: strings.TrimPrefix(tag, ":"), Digest: swarm.Digest(strings.TrimPrefix(digest, "@"))}
+	if tag == "" && digest == "" {
 		ref.Tag = "latest"
 	}
 	return ref
