@@ -46,9 +46,12 @@ func (ch *change) decide(d Decide) error {
 	if err := ch.followVariables(&record, d.Variables); err != nil {
 		return err
 	}
+	if d.Variables != nil {
+		record.Version = ch.index // a revision that is being rendered has the values that were just taken back
+	}
 	dropScale(&record, d.EndScale...)
 	noteServiceRenames(&record, d.ServiceRenames)
-	put(ch.txn, tableStacks, record) // Version stays: the reconciler's own changes void nothing
+	put(ch.txn, tableStacks, record) // the reconciler's other changes void nothing
 	ch.marks.stack(name)
 	for _, e := range d.Decision.Events {
 		ch.event(e)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -91,8 +92,23 @@ func (ch *change) followVariables(record *swarm.StackRecord, f *FollowVariables)
 		return fmt.Errorf("variables of stack %q: %w", record.Name, ErrStale)
 	}
 	ch.writeVariables(Variables{Stack: record.Name, Content: f.Content, Source: record.Source})
+	keepsNewValues := f.Content != record.Healthy.Variables && f.Content != record.Accepted.Variables
+	if record.VariablesPending && keepsNewValues {
+		ch.redirectVariableChanges(record.Name, f)
+	}
 	record.VariablesPending = (record.VariablesPending || f.Renders) && record.Head.Variables != f.Content
 	return nil
+}
+
+// redirectVariableChanges keeps a change of variables open that has yet to be rendered. Its values are now part of
+// another set, which lacks those that were taken back.
+func (ch *change) redirectVariableChanges(stack swarm.StackName, f *FollowVariables) {
+	for _, open := range ch.view().OpenChanges(stack) {
+		if part := *open.Part(stack); open.Kind == changelog.Variables && !part.Accepted() && part.To.Variables == f.Previous {
+			part.To.Variables = f.Content
+			ch.updatePart(open, part)
+		}
+	}
 }
 
 func (ch *change) writeVariables(next Variables) {
