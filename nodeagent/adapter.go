@@ -107,6 +107,8 @@ func (minimal) Faults() ([]string, error)                                       
 func (minimal) Waiting() <-chan []swarm.StackName                               { return nil }
 func (minimal) Traffic() ([]swarm.TrafficReport, error)                         { return nil, nil }
 
+func (minimal) UnansweredRequests(swarm.TaskID, []uint16, time.Duration) (int, error) { return 0, nil }
+
 func (minimal) Find(string) (swarm.FoundRoute, error)                  { return swarm.FoundRoute{}, errNoRouter }
 func (minimal) Quiet([]swarm.StackName) ([]time.Duration, error)       { return nil, errNoRouter }
 func (minimal) ScratchDir() (string, error)                            { return "", errUnsupported }

@@ -143,7 +143,8 @@ type routerExtras interface {
 	Traffic() ([]swarm.TrafficReport, error)
 }
 
-// connectionCounter counts the reverse proxy's connections to a task.
+// connectionCounter counts the in-flight requests of a task.
 type connectionCounter interface {
 	RoutedConnections(task swarm.TaskID, ports []uint16) (int, error)
+	UnansweredRequests(task swarm.TaskID, ports []uint16, age time.Duration) (int, error)
 }

@@ -10,54 +10,14 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
-	"time"
 
 	"github.com/gitswarm/gitswarm/internal/pathstats"
-	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/nodeagent/accesslog"
 	"github.com/gitswarm/gitswarm/nodeagent/network"
 	"github.com/gitswarm/gitswarm/nodeagent/network/dns"
 	"github.com/gitswarm/gitswarm/nodeagent/router"
 	"github.com/gitswarm/gitswarm/swarm"
 )
-
-// drainPollInterval is how often a draining container is checked for active requests.
-const drainPollInterval = 50 * time.Millisecond
-
-// drainRequests waits for the container's in-flight requests to complete, for at most its stop
-// grace period. The proxies have already stopped sending it new requests.
-func (w *worker) drainRequests(ctx context.Context) {
-	ports := w.routedPorts()
-	if len(ports) == 0 {
-		return
-	}
-	_, grace := w.stopping()
-	ctx, cancel := context.WithTimeout(ctx, grace)
-	defer cancel()
-	for {
-		active, err := w.agent.conns.RoutedConnections(w.id, ports)
-		if err != nil && ctx.Err() == nil {
-			w.agent.log.Warn("failed to count the requests of a stopping task; in-flight requests may fail", "task", w.id, "err", err)
-		}
-		if err != nil || active == 0 || sleep.For(ctx, drainPollInterval) != nil {
-			return
-		}
-	}
-}
-
-// routedPorts returns the task's ports that routes proxy to.
-func (w *worker) routedPorts() []uint16 {
-	w.mu.Lock()
-	service := w.task.Service
-	w.mu.Unlock()
-	w.agent.mu.Lock()
-	defer w.agent.mu.Unlock()
-	services := w.agent.held.Assignment.Services
-	if at, found := findService(services, service); found {
-		return services[at].RoutedPorts()
-	}
-	return nil
-}
 
 // Router is the node's HTTP and HTTPS reverse proxy. It is implemented by router.Client.
 type Router interface {

@@ -57,6 +57,25 @@ func TestReplicaDrainsRequestsBeforeStopSignal(t *testing.T) {
 	}
 }
 
+func TestAPublishedPortIsDrainedOnlyWhileAnotherReplicaServes(t *testing.T) {
+	for other, wait := range map[swarm.TaskID]time.Duration{web: 0, "shop/web.1.b": time.Minute} {
+		bubble(t, func(n *node) {
+			n.network.Routed = func(_ swarm.TaskID, ports []uint16) (int, error) { return slices.Index(ports, 80) + 1, nil }
+			stop := withRoute(n, time.Minute)
+			stop.Services = []swarm.AssignedService{{ID: "shop/web", Backends: []swarm.Backend{{Task: other}}, Ports: []swarm.Port{{Published: 8080, Target: 80}}}}
+			n.manager.assign(stop)
+			if wait > 0 {
+				time.Sleep(wait - time.Millisecond)
+				synctest.Wait()
+				n.told()
+			}
+			time.Sleep(time.Millisecond + drainPollInterval)
+			synctest.Wait()
+			n.told("stop shop/web.1.a  1m0s")
+		})
+	}
+}
+
 var _ connectionCounter = (*agenttest.Network)(nil)
 
 // withRoute starts a replica that has a route and returns the assignment that stops it.

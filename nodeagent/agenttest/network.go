@@ -71,6 +71,11 @@ func (n *Network) RoutedConnections(task swarm.TaskID, ports []uint16) (int, err
 	return n.Routed(task, ports)
 }
 
+// UnansweredRequests are counted like RoutedConnections.
+func (n *Network) UnansweredRequests(task swarm.TaskID, ports []uint16, _ time.Duration) (int, error) {
+	return n.RoutedConnections(task, ports)
+}
+
 // FarEnds returns one, so that there is something to carry.
 func (n *Network) FarEnds() ([]swarm.WireGuardPeer, error) {
 	return []swarm.WireGuardPeer{{Node: "n9", Sent: 7}}, nil

@@ -3,6 +3,7 @@ package network
 import (
 	"fmt"
 	"net/netip"
+	"time"
 
 	"github.com/gitswarm/gitswarm/nodeagent/network/connections"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -18,6 +19,18 @@ func (n *Network) RoutedConnections(task swarm.TaskID, ports []uint16) (count in
 	}
 	if count, err = connections.Count(n.kernel.path(name), ports, n.nodeAddresses()); err != nil {
 		return 0, fmt.Errorf("count connections to %s: %w", task, err)
+	}
+	return count, nil
+}
+
+// UnansweredRequests returns the number of requests to the given ports of a local task that began at least age ago.
+func (n *Network) UnansweredRequests(task swarm.TaskID, ports []uint16, age time.Duration) (count int, err error) {
+	name, err := n.names.space(task)
+	if err == nil {
+		count, err = connections.Unanswered(n.kernel.path(name), ports, age)
+	}
+	if err != nil {
+		return 0, fmt.Errorf("count requests to %s: %w", task, err)
 	}
 	return count, nil
 }

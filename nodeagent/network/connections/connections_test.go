@@ -87,6 +87,47 @@ func TestCountClosesHalfOpenConnections(t *testing.T) {
 	})
 }
 
+func TestOnlyAConnectionWhoseClientSpokeLastIsUnanswered(t *testing.T) {
+	inNewNamespace(t, func(path string) error {
+		listener, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			return err
+		}
+		defer listener.Close()
+		client, err := net.Dial("tcp", listener.Addr().String())
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		server, err := listener.Accept()
+		if err != nil {
+			return err
+		}
+		defer server.Close()
+		ports := []uint16{uint16(listener.Addr().(*net.TCPAddr).Port)}
+		for _, step := range []struct {
+			name     string
+			from, to net.Conn
+			age      time.Duration
+			want     int
+		}{
+			{"the first request", client, server, time.Hour, 1},
+			{"its response", server, client, 0, 0},
+			{"the next request", client, server, 0, 1},
+			{"a request that is too recent", client, server, time.Hour, 0},
+		} {
+			time.Sleep(20 * time.Millisecond) // the kernel's clock ticks at least every 10 ms
+			_, writeErr := step.from.Write([]byte("."))
+			_, readErr := step.to.Read(make([]byte, 1))
+			got, err := Unanswered(path, ports, step.age)
+			if err := errors.Join(writeErr, readErr, err); got != step.want || err != nil {
+				t.Errorf("after %s: Unanswered = %d, %v; want %d", step.name, got, err, step.want)
+			}
+		}
+		return nil
+	})
+}
+
 // The borrowed socket must still be connected after Reconnect.
 func TestBorrowSelectsSocketsOfRemovedReplica(t *testing.T) {
 	inNewNamespace(t, func(path string) error {
