@@ -49,8 +49,9 @@ func (s *situation) hasMigrated(sv *service) bool {
 	return !undoneByRestore
 }
 
-// skipsMigration reports whether a rollout leaves out a service that others await.
+// skipsMigration reports whether a rollout leaves out a service that others await. Files must match the revision that
+// uses them, so a service that provides them runs again.
 func (s *situation) skipsMigration(sv *service) bool {
 	target := s.content(s.rollout.To)
-	return target != nil && s.hasMigrated(sv) && target.Awaits(sv.name)
+	return target != nil && s.hasMigrated(sv) && target.Awaits(sv.name) && !target.ProvidesFiles(sv.name)
 }

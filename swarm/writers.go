@@ -18,6 +18,21 @@ func (m Mount) WrittenData(stack StackName) string {
 	return string(NewVolumeID(stack, m.Source))
 }
 
+// ProvidesFiles reports whether a service that others await only fills volumes for them, as with a site's assets.
+// Unlike a migration, it is told of no database, and it copies files or is their only writer.
+func (s *Stack) ProvidesFiles(name string) bool {
+	provider, _ := s.Service(name)
+	task := &provider.Task
+	mayKnowDatabase := len(provider.DependsOn) > 0 || len(task.Env) > 0 || len(task.Files) > 0
+	if mayKnowDatabase || !slices.ContainsFunc(task.Mounts, writesData) {
+		return false
+	}
+	isCopy := func(word string) bool { return word == "cp" || word == "rsync" }
+	command := strings.Fields(strings.Join(slices.Concat(task.Entrypoint, task.Command), " "))
+	writesToo := func(other Service) bool { return other.Name != name && other.Task.WritesSameData(task) }
+	return slices.ContainsFunc(command, isCopy) || !slices.ContainsFunc(s.Services, writesToo)
+}
+
 // DataPaths returns the mount points that hold the data of a single-replica service according to its
 // image, which declares them with VOLUME. Database images do that for their data directory.
 func (s *Service) DataPaths() (paths []string) {

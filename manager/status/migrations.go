@@ -140,7 +140,9 @@ func (s Snapshot) migrationsRun(r swarm.StackRecord, e swarm.Ended) []swarm.Serv
 		})
 		_, remains := running.Service(m.Name) // otherwise its tasks are gone, and it may have run
 		jobRan := m.PreStart == nil && (e.Phase == swarm.PhaseHealthy || !remains)
-		return !ended && !started && !jobRan || changedNothing(running, e, m) && !errorsPersist(r, e)
+		ran := ended || started || jobRan
+		redone := e.Phase == swarm.PhaseHealthy && running.ProvidesFiles(m.Name) // by the manual rollback
+		return !ran || redone || changedNothing(running, e, m) && !errorsPersist(r, e)
 	})
 }
 

@@ -86,12 +86,27 @@ func TestARollbackSaysThatMigratedDataStays(t *testing.T) {
 			r.History[0].PreStart = nil
 			s.Tasks["shop"] = []swarm.Task{{Service: "shop/web", Spec: "step of bbbb", Status: swarm.TaskStatus{Started: atMinute(12)}}}
 		}, restore},
-		"drilled":          {func(s *Snapshot, _ *swarm.StackRecord) { s.Restores = restored(atMinute(20), true) }, restore},
-		"restored earlier": {func(s *Snapshot, _ *swarm.StackRecord) { s.Restores = restored(atMinute(5), false) }, restore},
-		"backup too late":  {func(s *Snapshot, _ *swarm.StackRecord) { s.Backups[0].Ended = atMinute(14) }, none},
-		"restored":         {func(s *Snapshot, _ *swarm.StackRecord) { s.Restores = restored(atMinute(20), false) }, ""},
-		"no step ran":      {func(_ *Snapshot, r *swarm.StackRecord) { r.History[0].PreStart = nil }, ""},
-		"paused":           {func(_ *Snapshot, r *swarm.StackRecord) { r.History[0].Phase = swarm.PhasePaused }, ""},
+		"drilled":             {func(s *Snapshot, _ *swarm.StackRecord) { s.Restores = restored(atMinute(20), true) }, restore},
+		"restored earlier":    {func(s *Snapshot, _ *swarm.StackRecord) { s.Restores = restored(atMinute(5), false) }, restore},
+		"backup too late":     {func(s *Snapshot, _ *swarm.StackRecord) { s.Backups[0].Ended = atMinute(14) }, none},
+		"restored":            {func(s *Snapshot, _ *swarm.StackRecord) { s.Restores = restored(atMinute(20), false) }, ""},
+		"no step ran":         {func(_ *Snapshot, r *swarm.StackRecord) { r.History[0].PreStart = nil }, ""},
+		"paused":              {func(_ *Snapshot, r *swarm.StackRecord) { r.History[0].Phase = swarm.PhasePaused }, ""},
+		"the rollback failed": {func(_ *Snapshot, r *swarm.StackRecord) { r.History[0].Phase = swarm.PhaseFailed }, restore},
+		"the rollback continued after a restore": {func(s *Snapshot, r *swarm.StackRecord) {
+			r.History[0].PreStart[0].Ended = atMinute(12)
+			resumed := r.History[0]
+			resumed.ID, resumed.Over, r.History[0].Phase = 3, atMinute(21), swarm.PhaseFailed
+			follow(r, resumed)
+			s.Restores = restored(atMinute(20), false)
+		}, ""},
+		"the rollback copied its own files": {func(s *Snapshot, r *swarm.StackRecord) {
+			r.History[0].Phase, r.History[0].PreStart, r.Quarantine[0].Manual = swarm.PhaseHealthy, nil, true
+			follow(r, swarm.Ended{ID: 3, To: r.Healthy, Phase: swarm.PhaseHealthy})
+			editServices(s, func(services []swarm.Service) {
+				services[2] = swarm.Service{Name: "web2", DependsOn: []swarm.Dependency{{Service: "web", Condition: swarm.ServiceCompleted}}}
+			})
+		}, ""},
 		"nothing was pending": {func(_ *Snapshot, r *swarm.StackRecord) {
 			r.History[0].PreStart[0].Output = "Running migrations:\n  No migrations to apply.\n"
 		}, ""},
