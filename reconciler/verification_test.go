@@ -242,6 +242,20 @@ func TestMigrationThatBreaksBothVersionsFailsItsCommit(t *testing.T) {
 	}
 }
 
+func TestAPauseInTheErrorsDoesNotClearAMigration(t *testing.T) {
+	s := newSite()
+	s.deploy(t, "web port=80", time.Hour)
+	s.visit, s.quietAfterFailure = fails(500, forever), true
+	s.deploy(t, "web port=80 env=bad pre_start=migrate:1", 25*time.Second)
+	s.quietAfterFailure = false
+	for range 60 {
+		s.tick()
+	}
+	if s.record.Rollout.Phase != swarm.PhaseRolledBack {
+		t.Errorf("want a rollback:\n%s", &s.out)
+	}
+}
+
 func TestRollbackAfterACrashIsVerifiedToo(t *testing.T) {
 	for outage, wantQuarantine := range map[time.Duration]bool{20 * time.Second: true, forever: false} {
 		s := newSite()
