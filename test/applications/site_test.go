@@ -3,6 +3,7 @@
 package applications
 
 import (
+	"context"
 	"encoding/json"
 	"net/http"
 	"net/url"
@@ -114,7 +115,9 @@ func (s *site) commit(t *testing.T, edits ...edit) string {
 
 // wait allows for the default progress_deadline and a rollback.
 func (s *site) wait(t *testing.T, commit string) (output string, exit int) {
-	return s.node.Run(t.Context(), "status", s.stack, "--wait", "--revision", commit, "--timeout", "12m")
+	ctx, cancel := context.WithTimeout(t.Context(), 13*time.Minute)
+	defer cancel()
+	return s.node.Run(ctx, "status", s.stack, "--wait", "--revision", commit, "--timeout", "12m")
 }
 
 func (c *cluster) run(t *testing.T, args ...string) string {

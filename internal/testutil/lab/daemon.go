@@ -99,7 +99,11 @@ const commandLimit = 6 * time.Minute
 // outcome runs a command, and returns what it printed and its exit code; -1 and
 // the reason if it has none.
 func outcome(ctx context.Context, command func(context.Context) *exec.Cmd) (output string, exit int) {
-	limited, cancel := context.WithTimeout(ctx, commandLimit)
+	limit := commandLimit
+	if deadline, chosen := ctx.Deadline(); chosen { // the caller knows that the command takes longer
+		limit = max(limit, time.Until(deadline))
+	}
+	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	cmd := command(limited)
 	var both bytes.Buffer
@@ -108,7 +112,7 @@ func outcome(ctx context.Context, command func(context.Context) *exec.Cmd) (outp
 	var ended *exec.ExitError
 	switch {
 	case limited.Err() != nil && ctx.Err() == nil:
-		return fmt.Sprintf("%shung: it was killed after %s", &both, commandLimit), -1
+		return fmt.Sprintf("%shung: it was killed after %s", &both, limit), -1
 	case errors.As(err, &ended):
 		exit = ended.ExitCode()
 	case err != nil:
