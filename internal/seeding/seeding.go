@@ -72,7 +72,7 @@ func FindSource(sources []swarm.Source, own swarm.Source, environment string) (s
 // also be older than a rename.
 func Counterpart(stacks []swarm.StackRecord, from swarm.SourceID, name, was swarm.StackName, path string) (swarm.StackRecord, bool) {
 	for _, matches := range []func(swarm.StackRecord) bool{
-		func(r swarm.StackRecord) bool { return r.Name == name },
+		func(r swarm.StackRecord) bool { return r.Name == name && (was == "" || r.Accepted.Content != "") }, // a rename may wait
 		func(r swarm.StackRecord) bool { return r.Name == was },
 		func(r swarm.StackRecord) bool { return r.Path == path },
 		func(r swarm.StackRecord) bool { _, had := r.FormerNames[name]; return had },
