@@ -91,7 +91,10 @@ func copyAt(list copies.List, point control.Point, orBackup bool) (copies.Copy, 
 // copyAtPoint is copyFor for a request that has a point or the ID of a window.
 func (c chooser) copyAtPoint(slots swarm.SlotSet) (copies.Copy, error) {
 	id, point := cmp.Or(c.request.Backup, c.request.Copy), c.request.Point
+	hasBackups := func(list copies.List) bool { return len(list.OfKind(copies.Backup, copies.Window)) > 0 }
 	switch {
+	case id == "" && hasBackups(c.list) && !hasBackups(c.list.OfSlots(slots)): // it must not hold up the other replicas
+		return copies.Copy{}, copies.ErrNoBackup
 	case id == "":
 		return copyAt(c.list.OfSlots(slots), point, false)
 	case !copies.IsWindow(id) && point.BeforeChange: // the backup that a plan has chosen
