@@ -101,8 +101,9 @@ func (ch *change) restoringAsSet(stack swarm.StackName) bool {
 }
 
 // markClients notifies the stacks of a restore's clients of its new phase, and marks the clients at the switch.
+// A service whose migrations are held gets a mark even if it keeps running.
 func (ch *change) markClients(r swarm.Restore) {
-	for _, id := range r.Staging.Clients.List() {
+	for _, id := range swarm.NewServiceSet(slices.Concat(r.Staging.Clients.List(), r.Staging.Migrations.List())...).List() {
 		record, found := get[swarm.StackRecord](ch.txn, tableStacks, string(id.Stack()))
 		if !found || r.Phase < swarm.RestoreSwitching || r.Phase.Ended() {
 			continue

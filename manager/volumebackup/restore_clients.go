@@ -50,21 +50,26 @@ func (t *term) addClients(ctx context.Context, job *restoreJob) error {
 		if stack == nil || record.Removing {
 			continue
 		}
-		for _, name := range clientsIn(view, *record, stack, job) {
+		for _, name := range clientsIn(view, *record, stack, job, record.IsStopped()) {
 			clients = append(clients, swarm.NewServiceID(record.Name, name))
+		}
+		for _, name := range clientsIn(view, *record, stack, job, true) { // a hold also covers those that keep running
 			if migration.Defines(stack, name) && t.Store.Speaks(swarm.DefaultsLevel) {
 				migrations = append(migrations, swarm.NewServiceID(record.Name, name))
 			}
 		}
 	}
 	job.Staging.Clients, job.Staging.Migrations = swarm.NewServiceSet(clients...), swarm.NewServiceSet(migrations...)
-	job.Staging.SkipPreStart = job.Staging.SkipPreStart || continuesHold(view, job)
+	if job.Staging.SkipPreStart = job.Staging.SkipPreStart || continuesHold(view, job); !job.Staging.SkipPreStart {
+		keepsRunning := func(id swarm.ServiceID) bool { return !slices.Contains(clients, id) }
+		job.Staging.Migrations = swarm.NewServiceSet(slices.DeleteFunc(migrations, keepsRunning)...)
+	}
 	return nil
 }
 
 // clientsIn returns the clients of a restore in one stack. It returns none if stopping the services that mount
 // the volume is all that is needed.
-func clientsIn(view *store.View, record swarm.StackRecord, stack *swarm.Stack, job *restoreJob) (names []string) {
+func clientsIn(view *store.View, record swarm.StackRecord, stack *swarm.Stack, job *restoreJob, allMayStop bool) (names []string) {
 	services, own := stack.WithoutPreStart().Services, record.Name == job.Service.Stack()
 	mounts := func(s swarm.Service) bool {
 		return s.Task.MountsVolume(record.Name, job.Volume)
@@ -81,11 +86,11 @@ func clientsIn(view *store.View, record swarm.StackRecord, stack *swarm.Stack, j
 		switch {
 		case own && job.Staging.Set != "":
 			return true
-		case s.Quorum != "" && !record.IsStopped(): // its members never stop together
+		case s.Quorum != "" && !allMayStop: // its members never stop together
 			return false
 		case mounts(s) || slices.ContainsFunc(stack.PreStartSteps(s.Name), func(step *swarm.Service) bool { return mounts(*step) }):
 			return true
-		case (partial || job.service.Quorum != "") && !record.IsStopped():
+		case (partial || job.service.Quorum != "") && !allMayStop:
 			return false
 		case slices.ContainsFunc(s.DependsOn, func(d swarm.Dependency) bool { return slices.Contains(names, d.Service) }):
 			return true
