@@ -113,7 +113,11 @@ func TestOnlyARolloutThatMigratesWaitsForABackup(t *testing.T) {
 		"no replicas":        {func(v *reconciler.View) { v.Accepted.Services[1].Replicas = 0 }, false},
 		"first deployment":   {func(v *reconciler.View) { v.Healthy = nil }, false},
 		"preview":            {func(v *reconciler.View) { v.Record.Preview = &swarm.Preview{} }, false},
-		"rollback":           {func(v *reconciler.View) { v.Record.Quarantine = []swarm.Quarantined{{Content: "1"}} }, false},
+		"rollback": {func(v *reconciler.View) {
+			v.Record.Quarantine = []swarm.Quarantined{{Content: "1"}}
+			v.Record.History = []swarm.Ended{{To: v.Record.Accepted, Phase: swarm.PhaseHealthy}}
+		}, false},
+		"a commit after a failed rollback": {func(v *reconciler.View) { v.Record.Quarantine = []swarm.Quarantined{{Content: "1"}} }, true},
 		"retry after a pause": {func(v *reconciler.View) {
 			v.Record.Rollout = swarm.Rollout{To: v.Record.Accepted, Phase: swarm.PhasePaused}
 		}, true},

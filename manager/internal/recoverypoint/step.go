@@ -56,8 +56,15 @@ func AwaitsBackup(r swarm.StackRecord) bool {
 	}
 	pending := r.Rollout.To.Content != r.Accepted.Content || r.Rollout.Phase == swarm.PhaseWaiting || Continues(r) ||
 		r.Rollout.Phase == swarm.PhaseRolledBack // a retry
-	rollback := quarantined(r, r.Healthy.Content) || r.Head.Content != r.Accepted.Content && quarantined(r, r.Head.Content)
-	return pending && !rollback && !r.Frozen()
+	return pending && !returnsToHealthy(r) && !r.Frozen()
+}
+
+// returnsToHealthy reports whether a stack goes back to a revision that has been healthy. The quarantine alone does
+// not show that: if a rollback fails, it is still there when the next commit arrives.
+func returnsToHealthy(r swarm.StackRecord) bool {
+	leaves := quarantined(r, r.Healthy.Content) || r.Head.Content != r.Accepted.Content && quarantined(r, r.Head.Content)
+	succeeded := func(e swarm.Ended) bool { return e.Phase == swarm.PhaseHealthy && e.To.Revision == r.Accepted.Revision }
+	return leaves && (r.Accepted.Revision == r.Healthy.Revision || slices.ContainsFunc(r.History, succeeded))
 }
 
 func quarantined(record swarm.StackRecord, content swarm.Digest) bool {
