@@ -323,7 +323,8 @@ func (w *world) checkSecrecy(args []string, output string) {
 // checkStillRunning verifies that a step cost no service its containers.
 func (w *world) checkStillRunning() {
 	missing := func(c container) bool {
-		removed := w.label == "commit" && w.previous.services()[c.service()] != nil && w.git.services()[c.service()] == nil
+		revived := w.before.stack(c.stack()).Sync == "rolled-back" // an earlier commit may have removed it
+		removed := w.label == "commit" && (revived || w.previous.services()[c.service()] != nil) && w.git.services()[c.service()] == nil
 		return w.before.atRest(c.stack()) && len(w.of(c.service())) == 0 && !removed
 	}
 	if w.applies("availability", w.skipInOutage(), w.skipUnlessPlaceable()) &&

@@ -466,7 +466,8 @@ func (w *world) quietPeriod(asBefore bool) time.Duration {
 			wait = max(wait, w.pace.degraded)
 		case st.Sync == "failed" || asBefore:
 		case st.Runtime == "degraded" || st.Runtime == "down" || st.Runtime == "unknown" && len(st.Services) > 0,
-			st.Rollout != nil && st.Rollout.Over == nil && !w.inCanary(st.Name):
+			st.Rollout != nil && st.Rollout.Over == nil && !w.inCanary(st.Name),
+			st.Stopped != nil && len(w.of(st.Name)) > 0:
 			wait = max(wait, w.pace.degraded)
 		}
 	}
