@@ -122,6 +122,9 @@ func (w *world) checkProgress() {
 		return begun && st.Stopped == nil && st.Suspended == "" && !waits && !w.awaitsLostData(st) && !w.awaitsOwnReturn(st)
 	}
 	moves := func() bool { return !slices.ContainsFunc(w.status.Stacks, stuck) }
+	if !moves() && slices.ContainsFunc(w.status.Stacks, w.mayMigrateUnseen) {
+		time.Sleep(10 * time.Minute) // the default progress_deadline
+	}
 	if moves() {
 		w.applies("progress")
 	} else if w.applies("progress", w.skipInOutage(), w.skipUnlessPlaceable()) && !w.eventually(moves) {

@@ -3,6 +3,8 @@ package operations
 import (
 	"slices"
 	"strings"
+
+	"github.com/gitswarm/gitswarm/manager/api"
 )
 
 // A role is what gitswarm must conclude from a service's plain Compose file, which has no deploy and no healthcheck.
@@ -22,7 +24,7 @@ func (r repository) roleOf(name string) role {
 		return otherRole
 	case !s.has("override") && !s.has("domain"):
 		return workerRole
-	case s.has("volume"), sharedVolume(st, s) != "":
+	case s.has("volume"), sharedVolume(st, s) != "", s.has("unused") && s.has("pre_start"): // a step's volume gets a name
 		return otherRole
 	}
 	return serverRole
@@ -93,4 +95,13 @@ func (w *world) checkServer(stop event) {
 	) && !slices.ContainsFunc(stop.others, same) {
 		w.fail("start first", "%s was stopped while no other container of %s served", stop.id, stop.service())
 	}
+}
+
+// mayMigrateUnseen reports whether a stack's errors are tolerated until the progress deadline, because the last
+// commit gave a new image to a database without a health check.
+func (w *world) mayMigrateUnseen(st api.Stack) bool {
+	hasNewImage := func(c container) bool {
+		return c.env["ROLE"] == "db" && w.previous.services()[c.service()]["tag"] != w.git.services()[c.service()]["tag"]
+	}
+	return w.git.plain && slices.ContainsFunc(w.of(st.Name), container.returns500) && slices.ContainsFunc(w.of(st.Name), hasNewImage)
 }
