@@ -304,7 +304,11 @@ func (h *handovers) returns(m move) bool {
 // wouldReturn reports whether the giver would take a claim back at once, because this stack's rollout has failed.
 func (h *handovers) wouldReturn(m move) bool {
 	giver, back := h.record(m.from.service.Stack()), move{m.to, m.from}
-	return rolloutFailed(h.stack.Record) && h.gives(back, h.stack.Healthy) && !h.gives(m, h.next(giver))
+	content := h.next(giver)
+	if waits := giver.Rollout.Phase == swarm.PhaseWaiting && giver.Rollout.Touched.IsZero(); waits && !giver.Leaves() {
+		content = h.content(giver.Healthy) // its endpoints are still those of that revision
+	}
+	return rolloutFailed(h.stack.Record) && h.gives(back, h.stack.Healthy) && !h.gives(m, content)
 }
 
 // runs reports whether a service has a replica that is at least in the given state, and is meant to stay.

@@ -108,7 +108,10 @@ func (h *handovers) isActive(id swarm.ServiceID) bool {
 			return true
 		}
 	}
-	return h.runs(id, swarm.TaskNew)
+	restarts := func(r swarm.Restore) bool { // a restore stops its clients only for a moment
+		return r.Phase >= swarm.RestoreSwitching && !r.Phase.Ended() && slices.Contains(r.Staging.Clients.List(), id)
+	}
+	return len(newest) > 0 && slices.ContainsFunc(h.view.Restores(), restarts) || h.runs(id, swarm.TaskNew)
 }
 
 // awaitedReceivers returns a wait for each dropped claim that another stack has yet to take, and the
