@@ -40,7 +40,7 @@ func (s *step) holdServices(services []*service) {
 // does not change starts without the rollout.
 func (s *changes) tendWhileWaiting(st *replica) {
 	sv, own := st.service, s.own(st)
-	if s.isBarredWriter(st, own) {
+	if s.isBarredWriter(st, own) || s.wasRolledBack(st, own) {
 		own = target{}
 	}
 	if added := own.def == nil && s.scaled(sv); added && !sv.changed() && !sv.ends {
@@ -48,6 +48,13 @@ func (s *changes) tendWhileWaiting(st *replica) {
 		return
 	}
 	s.tend(st, own, false)
+}
+
+// wasRolledBack reports whether a replica has nothing but the stopped task of a service that an earlier rollout has
+// added and taken back. If it started now, it would get its traffic without a verification.
+func (s *comparison) wasRolledBack(st *replica, own target) bool {
+	isAdded := s.view.Healthy != nil && st.service.from == nil
+	return own.def != nil && isAdded && s.rollout.Touched.IsZero() && s.current(st).asked()
 }
 
 // isBarredWriter reports whether a replica's last task is a stopped writer of an unproven revision, while the
