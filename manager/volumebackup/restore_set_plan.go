@@ -163,9 +163,11 @@ func (p *setPlan) choose(view *store.View, l layout, source swarm.VolumeID, list
 	if restores := undone(view, p.request); len(restores) > 0 {
 		return replacedCopies(view, restores, l.id, list)
 	}
+	// A node also reports the directory of an anonymous volume that nothing has written.
+	mayBeData := func(c copies.Copy) bool { return c.Kind != copies.Found || c.Defect != copies.Outdated }
 	if len(list) == 0 && source != l.id {
 		return nil, skipError{fmt.Errorf("stack %s has no volume with that name", p.request.From)}
-	} else if len(list) == 0 {
+	} else if !slices.ContainsFunc(list, mayBeData) {
 		return nil, skipError{errors.New("it has no data yet")}
 	}
 	if !p.request.Point.Time.IsZero() {
