@@ -26,6 +26,7 @@ func JudgeStorage(before, after *swarm.Stack, where func(swarm.VolumeID) string)
 // Storage is what HiddenData needs to know about the cluster.
 type Storage struct {
 	Where     func(swarm.VolumeID) string // names the node of a volume that holds data; "" if it holds none
+	Exists    func(swarm.VolumeID) bool   // reports whether a volume has a record; may be nil
 	Continued func(swarm.Mount) bool      // reports whether a mount of a removed service needs no approval
 	Written   func(swarm.Mount) bool      // reports whether a node has data in the directory of a bind mount; may be nil
 	Deployed  bool                        // the stack has been healthy, so its host directories may hold data
@@ -72,8 +73,12 @@ func volumeAt(stack swarm.StackName, service swarm.Service, target string) swarm
 // ofOtherReplicas continues a message about the first replica's implicit volume with those of the others.
 func (s Storage) ofOtherReplicas(stack swarm.StackName, service swarm.Service, first swarm.Mount) string {
 	var names []string
-	for slot := 2; first.Implicit != 0 && slot <= service.Replicas; slot++ {
+	for slot := 2; first.Implicit != 0; slot++ {
 		own := swarm.Mount{Source: fmt.Sprint(first.Source, ".", slot)}
+		scaledAway := s.Exists != nil && s.Exists(swarm.NewVolumeID(stack, own.Source))
+		if slot > service.Replicas && !scaledAway {
+			break
+		}
 		names = append(names, string(s.name(stack, own)))
 	}
 	if len(names) == 0 {

@@ -38,8 +38,12 @@ func TestRemovalNamesTheImplicitVolumeOfEachReplica(t *testing.T) {
 	implicit := volume("db.data", "/data")
 	implicit.Implicit = swarm.ImplicitImage
 	db := serviceWith("db", swarm.TaskSpec{Mounts: []swarm.Mount{implicit}})
-	db.Replicas = 3
-	why := policy.JudgeStorage(stackOf(db), stackOf(), func(swarm.VolumeID) string { return "n1" }).Why
+	db.Replicas = 2 // it has been scaled down
+	why := strings.Join(policy.HiddenData(stackOf(db), stackOf(), policy.Storage{
+		Where:     func(swarm.VolumeID) string { return "n1" },
+		Exists:    func(id swarm.VolumeID) bool { return id == "shop/db.data.3" },
+		Continued: func(swarm.Mount) bool { return false },
+	}), "; ")
 	for _, name := range []string{"shop/db.data ", "shop/db.data.2", "shop/db.data.3"} {
 		if !strings.Contains(why, name) {
 			t.Errorf("the question %q does not name %q", why, name)

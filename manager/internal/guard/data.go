@@ -21,9 +21,14 @@ func (k Cluster) CheckData(c Change) []Question {
 		k.refusedNamesakes(c), k.unknownOrigins(c))
 }
 
+func (k Cluster) hasVolume(id swarm.VolumeID) bool {
+	return slices.ContainsFunc(k.Volumes(), func(v swarm.KeptVolume) bool { return v.ID == id && v.Current() })
+}
+
 func (k Cluster) hiddenData(c Change) (found []Question) {
 	for _, risk := range policy.StorageRisks(c.withUnprovenSwitches(), cmp.Or(c.Mounted, c.Next), policy.Storage{
 		Where:     k.HoldsData,
+		Exists:    k.hasVolume,
 		Continued: func(mount swarm.Mount) bool { return k.continues(c, mount) },
 		Written:   func(mount swarm.Mount) bool { return k.HostDirectories().Written(mount, c.Stack, c.Former) },
 		WorkTree:  c.WorkTree,
