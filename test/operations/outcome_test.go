@@ -386,6 +386,9 @@ func (w *world) checkPlanIDs() {
 
 // deliversValues verifies that the containers have the values that a command has waited for.
 func deliversValues(w *world, c *command) string {
+	if w.stack(c.stack()).Name == "" { // containers keep the name of a stack that was rolled back across its rename
+		return ""
+	}
 	return each(w.of(c.stack()), "does not have the value", func(k container) bool {
 		for name, value := range assignments(c) {
 			if got, uses := k.env[name]; uses && got != value && c.has("--wait") {

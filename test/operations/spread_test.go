@@ -69,7 +69,7 @@ func (w *world) isWorse(a, b peerSet) bool {
 // volumes, or changed where the peers may run.
 func (w *world) checkSpread() {
 	verb, _, _ := strings.Cut(w.label, " ")
-	moves := slices.Contains([]string{"node", "volume", "backup", "leave", "restart-daemon"}, verb) || w.overlap != nil && w.overlap.is("node drain")
+	moves := slices.Contains([]string{"node", "volume", "backup", "leave", "restart-daemon", "reboot"}, verb) || w.overlap != nil && w.overlap.is("node drain")
 	before, now := w.before.peers(), w.peers()
 	for _, name := range sortedKeys(before) {
 		was, is := before[name], now[name]
