@@ -19,7 +19,7 @@ func (m Mount) WrittenData(stack StackName) string {
 }
 
 // ProvidesFiles reports whether a service that others await only fills volumes for them, as with a site's assets.
-// Unlike a migration, it is told of no database, and it copies files or is their only writer.
+// Unlike a migration, it has no settings for a database, and it copies files or is their only writer.
 func (s *Stack) ProvidesFiles(name string) bool {
 	provider, _ := s.Service(name)
 	task := &provider.Task
