@@ -10,6 +10,8 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"github.com/gitswarm/gitswarm/internal/testutil/lab"
 )
 
 // proxy is a running reverse proxy with routes to every lane.
@@ -42,9 +44,10 @@ func listen(t *testing.T) net.Listener {
 
 func freePorts(t *testing.T) (p ports) {
 	for _, address := range []*string{&p.plain, &p.secure, &p.h2c} {
-		l := listen(t)
-		defer l.Close()
-		*address = l.Addr().String()
+		var err error
+		if *address, err = lab.FreeAddress(); err != nil {
+			t.Fatal(err)
+		}
 	}
 	return p
 }

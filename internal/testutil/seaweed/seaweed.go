@@ -20,6 +20,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"github.com/gitswarm/gitswarm/internal/testutil/lab"
 	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -106,12 +107,11 @@ func Start(ctx context.Context, config Config) (*Server, error) {
 func freePorts(n int) ([]string, error) {
 	var ports []string
 	for range n {
-		listener, err := net.Listen("tcp", "127.0.0.1:0")
+		port, err := lab.FreePort()
 		if err != nil {
 			return nil, err
 		}
-		defer listener.Close() // held until all ports are chosen, so that they differ
-		ports = append(ports, strconv.Itoa(listener.Addr().(*net.TCPAddr).Port))
+		ports = append(ports, strconv.Itoa(port))
 	}
 	return ports, nil
 }
