@@ -46,7 +46,8 @@ func (a *App) Quiet() *App {
 
 // New returns an App that uses the standard streams of the process.
 func New() *App {
-	a := &App{Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr}
+	a := &App{Stdin: os.Stdin}
+	a.Stdout, a.Stderr = textWriter{os.Stdout, &a.Paint}, textWriter{os.Stderr, &a.Paint}
 	// One palette colors both streams, so neither may be redirected.
 	a.Paint = Palette(IsTerminal(os.Stdout) && IsTerminal(os.Stderr) && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb")
 	return a
@@ -54,6 +55,9 @@ func New() *App {
 
 // IsTerminal reports whether stream is a terminal.
 func IsTerminal(stream any) bool {
+	if w, writes := stream.(io.Writer); writes {
+		stream = Raw(w)
+	}
 	file, ok := stream.(*os.File)
 	return ok && term.IsTerminal(int(file.Fd()))
 }

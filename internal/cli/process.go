@@ -35,7 +35,7 @@ func (f *ProcessFlags) Add(cmd *cobra.Command) {
 func (f *ProcessFlags) Streams(a *App) (tty, stdin bool, rows, cols uint16) {
 	interactive := IsTerminal(a.Stdin) && IsTerminal(a.Stdout)
 	if tty = (f.TTY || interactive) && !f.noTTY; tty {
-		rows, cols = console.Size(a.Stdout)
+		rows, cols = console.Size(Raw(a.Stdout))
 	}
 	return tty, f.attachesStdin(a), rows, cols
 }
@@ -58,7 +58,7 @@ func RelayProcess(ctx context.Context, a *App, process *frames.Frames, tty, stdi
 		in = io.MultiReader(in, &ctrlD{})
 	}
 	raw := tty && IsTerminal(a.Stdin) && IsTerminal(a.Stdout)
-	code, err := console.Console{In: in, Out: a.Stdout, Err: a.Stderr}.Attach(ctx, process, raw, stdin)
+	code, err := console.Console{In: in, Out: Raw(a.Stdout), Err: Raw(a.Stderr)}.Attach(ctx, process, raw, stdin)
 	if err != nil {
 		return &AttachError{Err: err}
 	}

@@ -27,7 +27,7 @@ func newSSHClient(a *App, host string) (*Client, error) {
 	}
 	dialer := &sshconn.Dialer{Address: address}
 	if IsTerminal(a.Stderr) {
-		dialer.Notices = a.Stderr
+		dialer.Notices = Raw(a.Stderr)
 	}
 	shared, _ := sshDialers.LoadOrStore(address, dialer)
 	transport := &http.Transport{

@@ -16,7 +16,7 @@ const WatchInterval = time.Second
 func Watch(ctx context.Context, a *App, show func() error) error {
 	for {
 		if IsTerminal(a.Stdout) {
-			fmt.Fprint(a.Stdout, "\x1b[H\x1b[2J")
+			fmt.Fprint(Raw(a.Stdout), "\x1b[H\x1b[2J")
 		}
 		if err := show(); err != nil {
 			if ctx.Err() != nil {

@@ -115,7 +115,11 @@ func getCommand(a *cli.App) *cobra.Command {
 			if err := a.Get(cmd.Context(), path, url.Values{"preview": {strconv.FormatBool(preview)}}, &got); err != nil {
 				return err
 			}
-			return a.Show(got, func(bool) { fmt.Fprintln(a.Stdout, got.Value) })
+			out := a.Stdout
+			if !cli.IsTerminal(out) {
+				out = cli.Raw(out)
+			}
+			return a.Show(got, func(bool) { fmt.Fprintln(out, got.Value) })
 		},
 	}
 	cmd.Flags().BoolVar(&preview, "preview", false, "print the value that is stored for all of the stack's previews")

@@ -104,7 +104,7 @@ func getCommand(a *cli.App) *cobra.Command {
 				if cli.IsTerminal(a.Stdout) {
 					fmt.Fprintln(a.Stdout, strings.TrimSuffix(escapeValue(entry.Value), "\n"))
 				} else {
-					fmt.Fprintf(a.Stdout, "%s", entry.Value)
+					fmt.Fprintf(cli.Raw(a.Stdout), "%s", entry.Value)
 				}
 			})
 		},

@@ -43,7 +43,7 @@ func exportCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			defer response.Body.Close()
-			if _, err := io.Copy(a.Stdout, response.Body); err != nil {
+			if _, err := io.Copy(cli.Raw(a.Stdout), response.Body); err != nil {
 				return fmt.Errorf("the export is incomplete: %w", err)
 			}
 			return nil

@@ -17,7 +17,7 @@ func dialStdioCommand(a *cli.App) *cobra.Command {
 		Example: "  gitswarm dial-stdio", Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			socket := append(args, strings.TrimPrefix(cli.DefaultHost, "unix://"))[0]
-			return sshconn.Serve(cmd.Context(), a.Stdin, a.Stdout, socket)
+			return sshconn.Serve(cmd.Context(), a.Stdin, cli.Raw(a.Stdout), socket)
 		},
 	}
 }

@@ -130,7 +130,7 @@ func runEditor(ctx context.Context, a *cli.App, file string) error {
 		return err
 	}
 	cmd := exec.CommandContext(ctx, editor[0], append(editor[1:], file)...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = a.Stdin, os.Stdout, a.Stderr
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = a.Stdin, os.Stdout, cli.Raw(a.Stderr)
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // lets it restore the terminal
 	cmd.WaitDelay = 5 * time.Second
 	if err := cmd.Run(); err != nil {

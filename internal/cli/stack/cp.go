@@ -89,7 +89,7 @@ func copyFromContainer(ctx context.Context, a *cli.App, client *cli.Client, requ
 	}
 	defer stream.Close()
 	if dest == "-" {
-		_, err = io.Copy(a.Stdout, stream)
+		_, err = io.Copy(cli.Raw(a.Stdout), stream)
 		return err
 	}
 	keepOwner := request.KeepOwner && os.Geteuid() == 0 // like cp -a and tar

@@ -86,6 +86,6 @@ func writeEvent(a *cli.App, line []byte) error {
 	if subject != "" {
 		parts = append(parts, a.Paint.Bold(subject)+":")
 	}
-	_, err := fmt.Fprintln(a.Stdout, strings.Join(append(parts, event.Text), " "))
+	_, err := fmt.Fprintln(a.Stdout, strings.ReplaceAll(strings.Join(append(parts, event.Text), " "), "\n", "\n    ")) // no line may pass for another event
 	return err
 }

@@ -90,7 +90,7 @@ func printLogs(ctx context.Context, a *cli.App, targets []string, flags logFlags
 	target := strings.Join(targets, ",")
 	stack, _, _ := strings.Cut(target, "/")
 	printer := &logtext.Printer{
-		Out: a.Stdout, Err: a.Stderr, Colour: a.Paint.Code, JSON: a.Output == "json", Times: flags.timestamps, NoPrefix: flags.noPrefix,
+		Out: cli.Raw(a.Stdout), Err: cli.Raw(a.Stderr), Colour: a.Paint.Code, JSON: a.Output == "json", Times: flags.timestamps, NoPrefix: flags.noPrefix,
 		Cursor: logcursor.NewStream(since, flags.tail, time.Now()),
 		Stacks: target == "" || slices.ContainsFunc(targets, func(each string) bool { return !strings.HasPrefix(each+"/", stack+"/") }),
 	}

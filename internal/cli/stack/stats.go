@@ -74,7 +74,7 @@ func printStats(ctx context.Context, a *cli.App, target string, once bool) error
 			return err
 		}
 		if !once {
-			fmt.Fprint(a.Stdout, "\x1b[H\x1b[2J")
+			fmt.Fprint(cli.Raw(a.Stdout), "\x1b[H\x1b[2J")
 		}
 		writeStats(a, before, now)
 		if once {

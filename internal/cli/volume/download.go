@@ -44,7 +44,7 @@ func downloadCommand(a *cli.App) *cobra.Command {
 			}
 			defer response.Body.Close()
 			id, size := response.Header.Get(control.BackupIDHeader), int64(0)
-			err = writeOutput(output, a.Stdout, func(w io.Writer) (err error) {
+			err = writeOutput(output, cli.Raw(a.Stdout), func(w io.Writer) (err error) {
 				size, err = copyVerified(w, response.Body, response.Header.Get(control.BackupDigestHeader))
 				return err
 			})

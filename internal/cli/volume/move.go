@@ -107,7 +107,8 @@ func followMove(ctx context.Context, a *cli.App, client *cli.Client, source move
 		interrupted := ctx.Err() != nil
 		if err == nil && volume.Move.Ended == nil {
 			if text := moveProgress(*volume.Move); live {
-				fmt.Fprintf(a.Stderr, "\r\033[K%s: %s", name, text)
+				fmt.Fprint(cli.Raw(a.Stderr), "\r\033[K")
+				fmt.Fprintf(a.Stderr, "%s: %s", name, text)
 			} else if stage := moveStage(*volume.Move) + volume.Move.Waiting; stage != last {
 				fmt.Fprintf(a.Stderr, "%s: %s\n", name, text)
 				last = stage
