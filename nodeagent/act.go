@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/security/redact"
 	"github.com/gitswarm/gitswarm/internal/security/secretspec"
 	"github.com/gitswarm/gitswarm/internal/util/codec"
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
@@ -102,7 +103,7 @@ func (w *worker) fetch(ctx context.Context) error {
 	w.fetched(&spec, files, task)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.secrets = w.secrets.With(secretsOf(&spec, files))
+	w.secrets = w.secrets.With(redact.ValuesOf(&spec, files))
 	w.seen.Reload = reloadNumber(task)
 	return nil
 }

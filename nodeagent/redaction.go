@@ -3,8 +3,6 @@ package nodeagent
 import (
 	"context"
 	"errors"
-	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -12,81 +10,18 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/security/redact"
 	"github.com/gitswarm/gitswarm/internal/security/secretspec"
-	"github.com/gitswarm/gitswarm/internal/util/envfile"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // Viewers read status, events and alerts, so a container's output and commands are redacted before
-// they leave the node for those. Logs and interactive commands are not: they need their own permission.
+// they leave the node for those. Managers redact the logs that viewers read, and interactive commands need a higher role.
 
 // secretsTimeout limits the wait for the secrets of an adopted task, which only managers still have.
 const secretsTimeout = 5 * time.Second
 
 // outputWithheld replaces output that cannot be redacted.
 const outputWithheld = "(output withheld: the node could not fetch the service's secrets to redact it)"
-
-// isSecretFile reports whether a file's content comes from a secret, an encrypted file or a stored
-// variable. Only public content is named by a plain hash.
-func isSecretFile(file swarm.File) bool {
-	sealed := file.Kind == swarm.FileSecret || !strings.HasPrefix(string(file.Content), "sha256:")
-	return sealed && file.Kind != swarm.FileDirectory && !secretspec.IsRef(file)
-}
-
-// secretsOf returns what must not be shown of a complete spec and the contents of its files.
-func secretsOf(spec *swarm.TaskSpec, contents map[swarm.Digest][]byte) (values redact.Values) {
-	for _, file := range spec.Files {
-		if !isSecretFile(file) {
-			continue
-		}
-		content := string(contents[file.Content])
-		if addPrivate(&values, content); file.Kind == swarm.FileSecret {
-			values.Secret = append(values.Secret, content)
-		}
-	}
-	if _, sealed := secretspec.Ref(spec); !sealed {
-		return values
-	}
-	values.Secret = append(values.Secret, spec.Redact...)
-	for _, mount := range spec.Mounts {
-		values.Secret = append(values.Secret, mount.Passwords...)
-	}
-	addPrivate(&values, slices.Concat(spec.Entrypoint, spec.Command, slices.Collect(maps.Values(spec.Labels)))...)
-	if spec.Health != nil {
-		addPrivate(&values, spec.Health.Test...)
-	}
-	addEnv(&values, spec.Env)
-	for _, hook := range slices.Concat(spec.PostStart, spec.PreStop) {
-		addPrivate(&values, hook.Command...)
-		addEnv(&values, hook.Env)
-	}
-	return values
-}
-
-func addEnv(values *redact.Values, env map[string]string) {
-	for name, value := range env {
-		// Of a URL, only the password is a credential. The redactor extracts it.
-		if values.Private = append(values.Private, value); envfile.Sensitive(name, value) && !strings.Contains(value, "://") {
-			values.Secret = append(values.Secret, value)
-		}
-	}
-}
-
-// setting matches NAME=value, --name=value and "name": "value".
-var setting = regexp.MustCompile(`([\w.-]+)"?[ \t]*[=:][ \t]*(?:"([^"\n]+)"|'([^'\n]+)'|([^\s"';&|]+))`)
-
-// addPrivate adds arguments or the contents of files, and the credentials that they assign. The spec
-// does not say which of their parts come from an encrypted file.
-func addPrivate(values *redact.Values, texts ...string) {
-	values.Private = append(values.Private, texts...)
-	for _, text := range texts {
-		for _, m := range setting.FindAllStringSubmatch(text, -1) {
-			if value := m[2] + m[3] + m[4]; value[0] != '$' && envfile.Sensitive(m[1], value) {
-				values.Secret = append(values.Secret, value)
-			}
-		}
-	}
-}
 
 // redactor returns the task's redactor. After a restart of the agent, it fetches the secrets of a
 // container that was started before.
@@ -107,13 +42,13 @@ func (w *worker) redactor(ctx context.Context) (*redact.Redactor, error) {
 	if err != nil {
 		return nil, err
 	}
-	contents, err := w.contents(ctx, slices.DeleteFunc(slices.Clone(spec.Files), func(f swarm.File) bool { return !isSecretFile(f) }))
+	contents, err := w.contents(ctx, slices.DeleteFunc(slices.Clone(spec.Files), func(f swarm.File) bool { return !redact.IsSecretFile(f) }))
 	if err != nil {
 		return nil, err
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.secrets = w.secrets.With(secretsOf(&spec, contents))
+	w.secrets = w.secrets.With(redact.ValuesOf(&spec, contents))
 	return w.secrets, nil
 }
 
@@ -176,7 +111,7 @@ func (w *worker) commandRedactor(ctx context.Context, args []string) (*redact.Re
 		args = args[1:]
 	}
 	var values redact.Values
-	addPrivate(&values, args...)
+	values.AddPrivate(args...)
 	return redactor.With(values), nil
 }
 

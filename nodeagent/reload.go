@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/security/redact"
 	"github.com/gitswarm/gitswarm/internal/security/secretspec"
 	"github.com/gitswarm/gitswarm/nodeagent/converge"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -34,7 +35,7 @@ func (w *worker) reload(ctx context.Context) error {
 	}
 	w.mu.Lock()
 	if w.secrets != nil { // the program may still print the old ones
-		w.secrets = w.secrets.With(secretsOf(&spec, contents))
+		w.secrets = w.secrets.With(redact.ValuesOf(&spec, contents))
 	}
 	w.mu.Unlock()
 	if files, contents, err = renderFiles(files, contents, spec.Env, w.templateValues(&spec)); err != nil {

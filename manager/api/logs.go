@@ -45,7 +45,12 @@ func (s *Server) logs(ctx context.Context, in *logQuery) (func(context.Context, 
 	}
 	return func(ctx context.Context, emit emitter) error {
 		tail := logsearch.NewTail(query.Tail, func(line swarm.LogLine) error { return emit(formatLine(line)) })
+		redacted := s.logRedaction(ctx)
 		lines := logline.NewJoiner(func(line swarm.LogLine) error {
+			line, err := redacted(line) // before the filter, or a search could confirm a guess
+			if err != nil {
+				return err
+			}
 			return filter(func(any) error { return tail.Take(line) }, formatLine(line))
 		})
 		caughtUp := tail.Flush

@@ -28,6 +28,10 @@ const (
 type Redactor struct {
 	whole     []string // sorted
 	fragments []uint64 // sorted; each run of fragmentLen bytes of the secrets
+
+	// words match the secrets that could be a word, where they stand as a value. Hiding one in a
+	// sentence or a path would garble the message, and tell its reader the secret.
+	words []*regexp.Regexp
 }
 
 // Values lists what to redact.
@@ -41,23 +45,36 @@ type Values struct {
 
 var urlPassword = regexp.MustCompile(`://[^/@:\s]*:([^@\s]+)@`)
 
+var (
+	plainWord = regexp.MustCompile(`^([A-Z]?[a-z]{1,13}|[A-Z]{1,13})$`)
+
+	// ordinary matches the arguments and settings that are no credential: a word or a flag, a short number, an IPv4
+	// address, or a path of words.
+	ordinary = regexp.MustCompile(`^(-{0,2}[A-Z]?[a-z]{1,13}(-[a-z]{1,13})?|[A-Z]{1,13}|CMD-SHELL|\d{1,5}|(\d{1,3}\.){3}\d{1,3}(:\d+)?|(/[a-z]{1,13}([._-][a-z]{1,13})*)+/?)$`)
+)
+
+// A word is a value if it is assigned, quoted, alone on its line, or follows a flag or a name for a credential.
+const (
+	beforeValue = `(?m)(?:^|[="'` + "`" + `]|:\s?|\s-[a-zA-Z]\s?|(?i:pass|password|secret|token|key|auth)\s)`
+	afterValue  = `(?:\r?$|[@&;,)"'` + "`" + `]|\s+(?:-|\w+=))`
+)
+
 // With returns a Redactor for the values of r and the given ones. It never returns nil.
 func (r *Redactor) With(values Values) *Redactor {
 	next := new(Redactor)
 	if r != nil {
-		next.whole, next.fragments = slices.Clone(r.whole), slices.Clone(r.fragments)
-	}
-	secrets := slices.Clone(values.Secret)
-	for _, value := range slices.Concat(values.Secret, values.Private) {
-		for _, match := range urlPassword.FindAllStringSubmatch(value, -1) {
-			decoded, _ := url.PathUnescape(match[1]) // empty if it is not encoded
-			secrets = append(secrets, match[1], decoded)
-		}
+		next.whole, next.fragments, next.words = slices.Clone(r.whole), slices.Clone(r.fragments), slices.Clone(r.words)
 	}
 	for _, value := range values.Private {
-		next.add(value, minPrivateLen)
+		if !ordinary.MatchString(strings.TrimSpace(value)) {
+			next.add(value, minPrivateLen)
+		}
 	}
-	for _, value := range secrets {
+	for _, value := range slices.Compact(slices.Sorted(slices.Values(values.Credentials().Secret))) {
+		if value := strings.TrimSpace(value); len(value) >= minSecretLen && plainWord.MatchString(value) {
+			next.words = append(next.words, regexp.MustCompile(beforeValue+"("+value+")"+afterValue))
+			continue
+		}
 		next.add(value, minSecretLen)
 		for _, form := range encodings(value[:min(len(value), maxIndexed)]) {
 			form = withoutLineBreaks.Replace(form)
@@ -116,7 +133,15 @@ func fragmentAt(s string, i int) uint64 { return binary.BigEndian.Uint64([]byte(
 // String returns text with a placeholder for each value. Line breaks are ignored and kept, so a
 // value that a program has wrapped is found too. Text must be redacted before it is shortened.
 func (r *Redactor) String(text string) string {
-	if r == nil || len(r.whole) == 0 || text == "" {
+	if r == nil {
+		return text
+	}
+	for _, word := range r.words {
+		for _, match := range slices.Backward(word.FindAllStringSubmatchIndex(text, -1)) {
+			text = text[:match[2]] + secretspec.Redacted + text[match[3]:]
+		}
+	}
+	if len(r.whole) == 0 || text == "" {
 		return text
 	}
 	hidden := r.find(withoutLineBreaks.Replace(text))
@@ -176,4 +201,16 @@ func (r *Redactor) hasFragment(text string, i int) (found bool) {
 		_, found = slices.BinarySearch(r.fragments, fragmentAt(text, i))
 	}
 	return found
+}
+
+// Credentials returns the values without the private ones, apart from the passwords in their URLs.
+func (values Values) Credentials() Values {
+	secrets := slices.Clone(values.Secret)
+	for _, value := range slices.Concat(values.Secret, values.Private) {
+		for _, match := range urlPassword.FindAllStringSubmatch(value, -1) {
+			decoded, _ := url.PathUnescape(match[1]) // empty if it is not encoded
+			secrets = append(secrets, match[1], decoded)
+		}
+	}
+	return Values{Secret: secrets}
 }
