@@ -187,6 +187,12 @@ func (t *term) mask(ctx context.Context, job *restoreJob) error {
 		_, err = t.stopTask(ctx, task)
 		return err
 	}
+	if policy.Type != "" {
+		scrub := swarm.ExecRequest{Task: task, Args: dbdump.Scrub(policy.Type), Env: slices.Concat(env, dbdump.ScrubEnv(policy.Type, mask))}
+		if err := t.command(ctx, scrub, nil, io.Discard); err != nil {
+			return maskFailure("the credentials and the databases that the mask did not use could not be removed", err)
+		}
+	}
 	run.backup = swarm.Backup{Volume: job.Volume, ID: job.ID, Node: job.To, Type: policy.Type} // like an upload
 	nodeFailed, err := t.store(ctx, &run.backup, func(ctx context.Context, to io.Writer) error {
 		_, err := t.produce(ctx, run.backup, &swarm.ExecRequest{Task: task, Args: policy.Command, Env: env, Whole: true}, &countingWriter{to: to})

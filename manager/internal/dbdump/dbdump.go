@@ -108,8 +108,8 @@ func Compact(kind swarm.DatabaseType) (before, after []string) {
 // ForeignEnv is the variable that tells a restore that its backup may be that of another stack.
 const ForeignEnv = "GITSWARM_FOREIGN=1"
 
-// MaskedEnv is the variable that tells a dump to omit what would reveal the original values of masked rows:
-// MariaDB's row history, and PostgreSQL's subscriptions, which have the publisher's password.
+// MaskedEnv is the variable that tells a dump to omit the original values of masked rows, which MariaDB's row
+// history has, and passwords: PostgreSQL's subscriptions and role passwords, and Redis's ACL file.
 const MaskedEnv = "GITSWARM_MASKED=1"
 
 // VolumeEnv returns the variable that tells a restore where its volume is mounted.

@@ -112,7 +112,7 @@ dump() {
 }
 
 # A tablespace's directory does not exist in the empty copy that a restore starts from.
-dump_cluster() { pg_dumpall --no-password --clean --if-exists --no-tablespaces ${GITSWARM_MASKED:+--no-subscriptions}; }
+dump_cluster() { pg_dumpall --no-password --clean --if-exists --no-tablespaces ${GITSWARM_MASKED:+--no-subscriptions --no-role-passwords}; }
 
 closed_templates="FROM pg_database WHERE datistemplate AND NOT datallowconn AND datname <> 'template0'"
 

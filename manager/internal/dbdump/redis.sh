@@ -87,7 +87,7 @@ acl_trailer='gitswarm acl '
 dump() {
 	connect
 	cli --rdb - || exit
-	[ -n "$(own_acl_file)" ] || return 0
+	[ -z "${GITSWARM_MASKED-}" ] && [ -n "$(own_acl_file)" ] || return 0
 	users=$(cli ACL LIST)
 	case $users in 'user '*) ;; *) return 0 ;; esac # see check
 	printf '%s\n%s%010d\n' "$users" "$acl_trailer" $(($(printf '%s\n' "$users" | wc -c)))
