@@ -2,6 +2,7 @@ package nodeagent
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"sync"
@@ -318,6 +319,11 @@ func (w *worker) probe(ctx context.Context, check swarm.Healthcheck, started tim
 
 		result := converge.Probe{At: time.Now()}
 		code, output, err := w.agent.config.Runtime.Probe(ctx, w.id, argv, timeout)
+		if errors.Is(err, runtime.ErrProbeNotStarted) && ctx.Err() == nil {
+			w.agent.log.Warn("health check has no result", "task", w.id, "err", err)
+			last = time.Now()
+			continue
+		}
 		result.Exit, result.Output = code, string(output)
 		if err != nil {
 			// The output shows where a check hung. The error comes last, because status shows that line.

@@ -30,6 +30,9 @@ const (
 // ErrProbeTimeout means that a probe did not end in time and was killed.
 var ErrProbeTimeout = errors.New("timed out")
 
+// ErrProbeNotStarted means that the node could not run a probe, which says nothing about the container.
+var ErrProbeNotStarted = errors.New("not started")
+
 // A prober is the parent of a container's health checks; see shim.Command.Repeats.
 type prober struct {
 	*command
@@ -78,6 +81,8 @@ func (r *Runtime) probe(ctx context.Context, id swarm.TaskID, argv []string, tim
 		p.life.probing.stop()
 	}
 	switch {
+	case (err != nil || exit != 0) && lacksProcesses():
+		return 0, kept.bytes(), fmt.Errorf("probe %s: %w: the node has run out of processes", id, ErrProbeNotStarted)
 	case errors.Is(err, ErrProbeTimeout):
 		return 0, kept.bytes(), fmt.Errorf("health check %w after %s", ErrProbeTimeout, timeout)
 	case err != nil:
@@ -132,7 +137,7 @@ func (r *Runtime) startProber(ctx context.Context, id swarm.TaskID, argv []strin
 		return nil, contentError("cannot run %s: %s", argv[0], refusal.Reason)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("probe %s: %w", id, err)
+		return nil, fmt.Errorf("probe %s: %w: %w", id, ErrProbeNotStarted, err)
 	}
 	p := &prober{c, e}
 	go func() {

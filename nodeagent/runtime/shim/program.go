@@ -102,6 +102,10 @@ func (c Command) execute(control *os.File, stdio [3]int) error {
 // refuseCommand reports why a command could not be started, and returns the exit code for that.
 func refuseCommand(control *os.File, err error) int {
 	code := exitUnstarted(err)
+	if errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.ENOMEM) { // the command is not at fault
+		refuse(control, 0, err)
+		return code
+	}
 	if named, ok := errors.AsType[*exec.Error](err); ok {
 		err = named.Err // the client knows the command's name
 	}
