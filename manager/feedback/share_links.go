@@ -38,7 +38,7 @@ func (r *round) addLinks(ctx context.Context, s *reviews.State) {
 	}
 	for i, preview := range s.Running {
 		at := slices.IndexFunc(r.repo.open.All, func(p forge.PullRequest) bool { return reviews.PreviewName(p.Number) == preview.Name })
-		if r.Links == nil || at < 0 || r.checkVisibility(ctx, r.repo.open.All[at]) != private {
+		if r.Links == nil || at < 0 || r.checkVisibility(ctx) != private {
 			continue
 		}
 		if _, cached := r.links[preview.Name]; !cached && preview.Login {
@@ -53,9 +53,9 @@ func (r *round) addLinks(ctx context.Context, s *reviews.State) {
 	s.Public = r.repo.visibility == public
 }
 
-func (r *round) checkVisibility(ctx context.Context, pull forge.PullRequest) visibility {
+func (r *round) checkVisibility(ctx context.Context) visibility {
 	if r.repo.visibility == unchecked {
-		switch isPrivate, err := r.client.IsPrivate(ctx, pull); {
+		switch isPrivate, err := r.client.IsPrivate(ctx); {
 		case err != nil:
 			r.repo.visibility, r.repo.linkProblem = unknown, err.Error()
 		case isPrivate:

@@ -65,7 +65,7 @@ type kind struct {
 
 	redirectsOnlyReads bool // other requests for a moved repository get status 405
 	hasPipelines       bool // a commit has separate statuses in each of its pipelines, and each pipeline belongs to a ref
-	hasPublicAccess    bool // parts of a private repository can be opened to everyone, which the API does not report
+	hasPublicAccess    bool // parts of a private repository can be opened to all signed-in users, which the API does not report
 }
 
 func bearer(secret string) (string, string) { return "Authorization", "Bearer " + secret }
@@ -79,7 +79,7 @@ var kinds = map[string]kind{
 	"github":  {bearer, "/commits/%s/status?per_page=%d&page=%d", "failure", "error", "\"Commit statuses: write\", or the scope repo:status", githubPulls, false, false, false},
 	"gitlab":  {bearer, "/repository/commits/%s/statuses?per_page=%d&page=%d", "failed", "canceled", gitlabStatusPermission, gitlabPulls, true, true, false},
 	"gitea":   {token, "/commits/%s/status?limit=%d&page=%d", "failure", "error", "the scope write:repository", giteaPulls, false, false, true},
-	"forgejo": {token, "/commits/%s/status?limit=%d&page=%d", "failure", "error", "the scope write:repository", forgejoPulls, false, false, true},
+	"forgejo": {token, "/commits/%s/status?limit=%d&page=%d", "failure", "error", "the scope write:repository", forgejoPulls, false, false, false},
 }
 
 // ErrUnknown is returned when the forge type cannot be detected from the host name and must be

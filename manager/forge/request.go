@@ -33,7 +33,6 @@ type request struct {
 	body       any    // encoded as JSON; nil for no body
 	permission string // required token permission, for error messages
 	etag       string // ETag of the cached response, sent as If-None-Match
-	anonymous  bool   // sent without the token
 }
 
 // errNotModified is returned when a conditional request gets a 304 response.
@@ -141,9 +140,7 @@ func (r *Repository) do(ctx context.Context, api string, req request, body []byt
 	if err != nil {
 		return nil, err
 	}
-	if !req.anonymous {
-		httpReq.Header.Set(r.kind.header(r.Token))
-	}
+	httpReq.Header.Set(r.kind.header(r.Token))
 	httpReq.Header.Set("Accept", "application/json")
 	httpReq.Header.Set("Content-Type", "application/json")
 	httpReq.Header.Set("User-Agent", "gitswarm") // required by GitHub
