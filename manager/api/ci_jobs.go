@@ -1,7 +1,9 @@
 package api
 
 import (
+	"cmp"
 	"context"
+	"strings"
 	"time"
 
 	"github.com/gitswarm/gitswarm/manager/api/access"
@@ -21,7 +23,7 @@ type trustBody struct {
 	Forge      string `json:"forge" enum:"github,gitlab,forgejo"`
 	Issuer     string `json:"issuer,omitempty" maxLength:"255" doc:"HTTPS issuer URL in the forge's ID tokens; defaults to that of github.com or gitlab.com"`
 	Repository string `json:"repository" minLength:"1" maxLength:"255" doc:"such as org/stacks"`
-	Ref        string `json:"ref,omitempty" maxLength:"255" doc:"a full ref such as refs/heads/main, or any; required for the operator and admin roles"`
+	Ref        string `json:"ref,omitempty" maxLength:"255" doc:"a full ref such as refs/heads/main, or any; defaults to the branch that the cluster deploys, but is required for the operator and admin roles"`
 	Role       string `json:"role" enum:"viewer,ci,operator,admin"`
 	Source     string `json:"source,omitempty" maxLength:"255" doc:"restrict access to this source; only for the viewer and ci roles"`
 
@@ -37,7 +39,7 @@ func (s *Server) trustJobs(ctx context.Context, in *struct{ Body trustBody }) (*
 	}
 	req := swarm.TrustedJobs{Forge: swarm.ForgeKind(r.Forge), Issuer: r.Issuer, Repository: r.Repository}
 	if r.Ref != anyRef {
-		req.Ref = r.Ref
+		req.Ref = cmp.Or(r.Ref, s.trackedRef(r))
 	}
 	jobs, err := idtoken.Jobs(req)
 	if err != nil {
@@ -61,6 +63,18 @@ func (s *Server) trustJobs(ctx context.Context, in *struct{ Body trustBody }) (*
 		return nil, err
 	}
 	return answer(Trusted{Token: tokenView(token, time.Now()), Audience: Audience(s.cluster().ID), Pin: s.newestPin()})
+}
+
+// trackedRef returns the branch from which the cluster deploys a repository, or main if it does not.
+func (s *Server) trackedRef(r trustBody) string {
+	for _, source := range s.View().Sources() {
+		selected := (r.Source == "" || r.Source == string(source.ID)) && (r.Environment == "" || strings.EqualFold(r.Environment, source.ScopeName()))
+		same := strings.HasSuffix(strings.ToLower(strings.TrimSuffix(source.URL, ".git")), strings.ToLower(r.Repository))
+		if branch := cmp.Or(source.Status.Head.Branch(), source.Branch); selected && same && branch != "" {
+			return "refs/heads/" + branch
+		}
+	}
+	return "refs/heads/main"
 }
 
 func jobsView(jobs *swarm.TrustedJobs) *TrustedJobs {

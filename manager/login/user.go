@@ -212,3 +212,9 @@ func (f *Flow) Rule(kind, value string) (people *swarm.TrustedPeople, name strin
 	people.Issuer = issuer
 	return people, kind + ":" + people.Email + people.Domain + people.Group, nil
 }
+
+// MayNotVerifyEmail reports whether the provider is Gitea or Forgejo, going by its endpoints.
+func (f *Flow) MayNotVerifyEmail(ctx context.Context) bool {
+	provider, err := f.Checker.Provider(ctx, f.Cluster().Settings.Login.Issuer)
+	return err == nil && strings.HasSuffix(provider.People, "/login/oauth/userinfo")
+}

@@ -13,6 +13,7 @@ import (
 // OIDC provider. kind is the claim to match: email, domain or group.
 func trustUsersCommand(a *cli.App, kind, value, subject, example string) *cobra.Command {
 	var role, env, source string
+	var force bool
 	cmd := &cobra.Command{
 		Use: kind + " " + value + " --role ROLE", Short: "Allow " + subject + " to log in to the web UI", Args: cobra.ExactArgs(1),
 		Long: "Allow " + subject + " to log in to the web UI with single sign-on (SSO).\n" +
@@ -22,7 +23,10 @@ func trustUsersCommand(a *cli.App, kind, value, subject, example string) *cobra.
 			"`gitswarm user rm`.",
 		Example: example,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			request := map[string]string{"kind": kind, "value": args[0], "role": role}
+			request := map[string]any{"kind": kind, "value": args[0], "role": role}
+			if force {
+				request["force"] = true
+			}
 			if env != "" {
 				request["environment"] = env
 			}
@@ -41,5 +45,8 @@ func trustUsersCommand(a *cli.App, kind, value, subject, example string) *cobra.
 	cmd.Flags().StringVar(&source, "source", "", "restrict the viewer or ci role to one source")
 	_ = cmd.MarkFlagRequired("role")
 	_ = cmd.RegisterFlagCompletionFunc("role", cobra.FixedCompletions(userRoles(), cobra.ShellCompDirectiveNoFileComp))
+	if kind != "group" {
+		cmd.Flags().BoolVar(&force, "force", false, "trust addresses although the provider may not have verified them, as with Gitea")
+	}
 	return a.ListFlags(cmd)
 }

@@ -84,7 +84,7 @@ func trustCommand(a *cli.App, forge ciProvider) *cobra.Command {
 	flags.StringVar(request["role"], "role", string(swarm.UserCI), "RBAC role: viewer, ci, operator or admin")
 	addEnvFlag(cmd, request["environment"])
 	flags.StringVar(request["source"], "source", "", "restrict the viewer or ci role to one source")
-	flags.StringVar(request["ref"], "ref", "", "only trust jobs for this ref, such as refs/heads/main, or any for all refs (required for the operator and admin roles)")
+	flags.StringVar(request["ref"], "ref", "", "only trust jobs for this ref, such as refs/heads/main, or any for all refs and pull requests (default: the deployed branch; required for the operator and admin roles)")
 	_ = cmd.MarkFlagRequired(forge.flag)
 	if forge.kind == swarm.Forgejo { // Forgejo has no default issuer
 		_ = cmd.MarkFlagRequired("issuer")
