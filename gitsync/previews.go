@@ -118,7 +118,7 @@ func (r *listingParser) previewHost(node *yaml.Node) string {
 	}
 	rest := strings.ToLower(placeholder.ReplaceAllString(host, ""))
 	if !strings.Contains(host, "{name}") || len(host) > 200 || strings.Trim(rest, "abcdefghijklmnopqrstuvwxyz0123456789-.") != "" {
-		r.reject(node.Line, "host", "host %q must be a host name that contains {name}, such as \"{name}.{host}\" or \"{name}.preview.example.org\"", plain(host, 80))
+		r.reject(node.Line, "host", "host %q must be a host name that contains {name}, such as \"{name}-{service}.preview.example.net\"", plain(host, 80))
 	}
 	return host
 }

@@ -54,6 +54,13 @@ type Result struct {
 	Refused []swarm.Finding // reasons why the stack cannot run; Stack is valid only if this is empty
 }
 
+// The limits of a preview container for which neither gitswarm.yaml nor its Compose file sets any.
+const (
+	defaultMemory   = 2 << 30
+	defaultNanoCPUs = 2e9
+	defaultPids     = 2048
+)
+
 // cpuShares is the CPU weight of preview containers. Other containers default to 1024.
 const cpuShares = 128
 
@@ -146,6 +153,11 @@ func (b *builder) applyLimits(service *swarm.Service) {
 			*one.to = *one.most
 		}
 		*one.reserved = min(*one.reserved, *one.most)
+	}
+	task.Limits.Memory = cmp.Or(task.Limits.Memory, max(defaultMemory, service.Reservations.Memory))
+	task.Limits.NanoCPUs = cmp.Or(task.Limits.NanoCPUs, max(defaultNanoCPUs, service.Reservations.NanoCPUs))
+	if task.Limits.Pids <= 0 { // -1 is unlimited
+		task.Limits.Pids = defaultPids
 	}
 	if b.Rules.Memory > 0 {
 		task.MemorySwap = 0 // default: swap equal to the memory limit

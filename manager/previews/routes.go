@@ -22,7 +22,7 @@ func (b *builder) rewriteRoutes() {
 		}
 		service.Ports = nil
 		hosts := b.hostsFor(*service)
-		b.warnProductionURLs(*service, hosts)
+		b.pointAtPreview(service, hosts)
 		service.Routes = slices.Clone(service.Routes)
 		for j := range service.Routes {
 			route := &service.Routes[j]

@@ -18,6 +18,9 @@ type Topology struct {
 	// After lists, for each of Stacks, the stacks that are deployed before it, directly or indirectly.
 	After map[swarm.StackName][]swarm.StackName
 
+	// Elsewhere has the domains of the source's stacks that are not in the preview, each with any other name.
+	Elsewhere swarm.PreviewHosts
+
 	// Absent lists, for each production network, the source's stacks on it that are not in the
 	// preview.
 	Absent map[swarm.NetworkID][]string

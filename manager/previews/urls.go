@@ -34,10 +34,7 @@ func (b *builder) hostsFor(service swarm.Service) swarm.PreviewHosts {
 	})
 }
 
-var (
-	urlHost = regexp.MustCompile(`//[\w*.-]+`)
-	urlUser = regexp.MustCompile(`//[^/@\s]*@`)
-)
+var urlHost = regexp.MustCompile(`//[\w*.-]+`)
 
 // rewriteURLs replaces production's host names in the URLs that text contains.
 func rewriteURLs(text string, hosts swarm.PreviewHosts) string {
@@ -114,12 +111,44 @@ func rewriteHeaders(step swarm.HeadersStep, hosts swarm.PreviewHosts) *swarm.Hea
 	return &step
 }
 
-// warnProductionURLs warns about variables that point at production although the preview has its
-// own copy of that host. Their values are not shown, because they may be secret.
-func (b *builder) warnProductionURLs(service swarm.Service, hosts swarm.PreviewHosts) {
-	for name, value := range service.Task.Env {
-		if value = urlUser.ReplaceAllString(value, "//"); rewriteURLs(value, hosts) != value {
-			b.warn(service.Name, "environment", name+" contains a URL that leads to production, not to the preview"+overrideHint+", with ${GITSWARM_PREVIEW_URL}")
+// pointAtPreview replaces production's domains in a service's variables, commands and build arguments with the
+// preview's. It warns about those that the preview does not serve, without the values, which may be secret.
+func (b *builder) pointAtPreview(service *swarm.Service, hosts swarm.PreviewHosts) {
+	rewritten := func(key string, values map[string]string) map[string]string {
+		values = maps.Clone(values)
+		for name, value := range values {
+			values[name] = rewriteSetting(value, hosts)
+			if rewriteSetting(values[name], b.Topology.Elsewhere) != values[name] {
+				b.warn(service.Name, key, name+" leads to a stack of production that is not in the preview"+overrideHint)
+			}
+		}
+		return values
+	}
+	task := &service.Task
+	task.Env = rewritten("environment", task.Env)
+	if service.Build != nil {
+		service.Build = new(*service.Build)
+		service.Build.Args = rewritten("build", service.Build.Args)
+	}
+	for _, words := range []*[]string{&task.Entrypoint, &task.Command} {
+		*words = slices.Clone(*words)
+		for i, word := range *words {
+			(*words)[i] = rewriteSetting(word, hosts)
 		}
 	}
+}
+
+// settingHost matches the host of a URL, or a value or list item that may be nothing but a host.
+var settingHost = regexp.MustCompile(`(//(?:[^/@\s]*@)?|^|,\s*)([\w.-]+)`)
+
+// rewriteSetting replaces production's host names in the value of a setting.
+func rewriteSetting(value string, hosts swarm.PreviewHosts) string {
+	for _, match := range slices.Backward(settingHost.FindAllStringSubmatchIndex(value, -1)) {
+		start, end := match[4], match[5]
+		isURL, endsItem := strings.HasPrefix(value[match[2]:], "//"), end == len(value) || strings.ContainsRune(",:/", rune(value[end]))
+		if isURL || endsItem {
+			value = value[:start] + strings.TrimPrefix(rewriteURLs("//"+value[start:end], hosts), "//") + value[end:]
+		}
+	}
+	return value
 }

@@ -43,14 +43,13 @@ func (a *applier) dependencies(m *member) []swarm.StackName {
 		return needed
 	}
 	others := slices.DeleteFunc(slices.Sorted(maps.Keys(a.deployed)), func(name swarm.StackName) bool { return name == m.Stack })
-	hosts := hostsOf(&m.loaded.Stack)
+	hosts, words := hostsOf(&m.loaded.Stack), settingWords(m)
 	for _, name := range others {
-		sharesDomain := slices.ContainsFunc(hostsOf(a.deployed[name]), func(host string) bool { return slices.Contains(hosts, host) })
-		if sharesDomain || slices.ContainsFunc(a.deployed[name].Services, m.usesAddressOf) {
+		usesDomain := slices.ContainsFunc(hostsOf(a.deployed[name]), func(host string) bool { return slices.Contains(hosts, host) || words[host] })
+		if usesDomain || slices.ContainsFunc(a.deployed[name].Services, m.usesAddressOf) {
 			needed = append(needed, name)
 		}
 	}
-	words := settingWords(m)
 	for network := range a.servicesByNetwork(m.Stack, &m.loaded.Stack) {
 		var peers, named []swarm.StackName
 		for _, name := range others {
@@ -103,6 +102,9 @@ func settingWords(m *member) map[string]bool {
 	var texts []string
 	for _, service := range m.loaded.Stack.Services {
 		texts = slices.Concat(texts, slices.Collect(maps.Values(service.Task.Env)), service.Task.Entrypoint, service.Task.Command)
+		if service.Build != nil {
+			texts = slices.AppendSeq(texts, maps.Values(service.Build.Args))
+		}
 	}
 	for _, content := range m.loaded.Contents {
 		texts = append(texts, string(content))
