@@ -34,6 +34,7 @@ var nativeKeys = map[string]string{
 	"port":         "the port that the service listens on; optional if the service exposes or publishes exactly one port, or its image exposes one. Use `8443/https` or `50051/h2c` for those protocols",
 	"redirect":     "`false` also serves plain HTTP instead of redirecting to HTTPS. A URL redirects clients there, keeping the request path if the URL has none",
 	"auth":         "basic auth as `NAME: HASH` from `htpasswd -nB NAME`, with `$$` for each `$`; or the URL of a forward auth service",
+	"allow":        "the only client addresses or CIDR ranges that may use the route, such as `[203.0.113.0/24]`; others get status 403",
 	"headers":      "response headers to set, such as `X-Frame-Options: DENY`; an empty value removes the header. Put request headers under `request:`",
 	"strip_prefix": "`true` removes `path` before the request is forwarded; or the prefix to remove",
 	"sticky":       "`true` enables cookie-based sticky sessions, which send a client to the same replica",
@@ -135,6 +136,7 @@ func (e *httpEntry) parse(value any, ports []uint16) {
 	e.port(&route, ports)
 	e.limits(&route)
 	route.ServerName, route.ErrorPage, route.Maintenance = e.serverName(route.Scheme), e.errorPage(), e.maintenance()
+	e.allow(&route)
 	e.auth(&route)
 	e.headers(&route)
 	var routes []swarm.Route

@@ -70,6 +70,23 @@ func (e *httpEntry) auth(route *swarm.Route) {
 	}
 }
 
+// allow parses the IP allowlist. It comes before any login, so that other clients cannot try passwords.
+func (e *httpEntry) allow(route *swarm.Route) {
+	if _, given := e.keys["allow"]; !given {
+		return
+	}
+	clients := e.texts("allow")
+	if len(clients) == 0 {
+		e.refuse(".allow", "lists no client; use addresses or ranges such as [203.0.113.0/24]")
+	}
+	for _, client := range clients {
+		if err := checkClient(client); err != nil {
+			e.refuse(".allow", "%v", err)
+		}
+	}
+	route.Steps = append(route.Steps, swarm.RouteStep{Allow: clients})
+}
+
 // sticky parses the sticky sessions key, which is a boolean or a cookie name.
 func (e *httpEntry) sticky() *swarm.StickyCookie {
 	switch name := e.text("sticky"); {
