@@ -50,7 +50,7 @@ type dataSource struct {
 func (r *listingParser) checkDataSources(all *listing) {
 	names := slices.Sorted(maps.Keys(all.environments))
 	if len(names) == 0 {
-		names = []string{seeding.Production}
+		names = []string{swarm.Production}
 	}
 	for _, from := range r.dataSources {
 		if !slices.Contains(names, from.environment) {

@@ -61,7 +61,10 @@ func (r *listingParser) network(node *yaml.Node) Declared {
 	r.mapping(node, "network", map[string]func(*yaml.Node){
 		"name": text(&n.Name, "name"), "subnet": text(&n.Subnet, "subnet"), "ip_range": text(&n.Range, "ip_range"), "gateway": text(&n.Gateway, "gateway"),
 		"enable_ipv6": yes(&n.IPv6.Enabled, "enable_ipv6"), "ipv6_subnet": text(&n.IPv6.Subnet, "ipv6_subnet"),
-		"encrypt": yes(&n.Encrypted, "encrypt"),
+		"encrypt": func(node *yaml.Node) {
+			n.Encrypted = r.boolean(node, "encrypt")
+			n.Plaintext = !n.Encrypted
+		},
 		"isolation": func(node *yaml.Node) {
 			if n.Strict = strings.EqualFold(r.scalar(node, "isolation"), "strict"); !n.Strict {
 				r.reject(node.Line, "isolation", "invalid isolation: must be strict, or omitted")

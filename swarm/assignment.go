@@ -115,8 +115,9 @@ type AssignedNetwork struct {
 	Gateway   string    `cbor:"4,keyasint,omitempty"`
 	Internal  bool      `cbor:"5,keyasint,omitempty"`
 	MTU       int       `cbor:"6,keyasint,omitempty"`
-	Strict    bool      `cbor:"20,keyasint,omitempty"` // services on it are reached by their Callers alone
-	Encrypted bool      `cbor:"7,keyasint,omitempty"`  // nothing of it passes between nodes in clear
+	Strict    bool      `cbor:"20,keyasint,omitempty"`  // services on it are reached by their Callers alone
+	Encrypted bool      `cbor:"7,keyasint,omitempty"`   // nothing of it passes between nodes in clear
+	Offline   bool      `cbor:"600,keyasint,omitempty"` // its containers accept connections, but reach no other host
 	IPv6      IPv6      `cbor:"8,keyasint,omitzero"`
 	KnownAs   string    `cbor:"23,keyasint,omitempty" json:",omitempty"` // its custom name, which is a DNS suffix
 }

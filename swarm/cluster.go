@@ -34,6 +34,10 @@ type Cluster struct {
 	FloatingIP FloatingIP `cbor:"230,keyasint,omitzero"`
 }
 
+// Offline reports whether the cluster's containers may not connect to other hosts. Those of a rehearsal have
+// production's credentials and queues.
+func (c Cluster) Offline() bool { return c.Rehearsal && !c.Settings.Outbound }
+
 // ClusterSettings is what `init` is told and `cluster set` changes. Zero means
 // the default.
 type ClusterSettings struct {
@@ -69,6 +73,10 @@ type ClusterSettings struct {
 	KV KVLimits `cbor:"300,keyasint,omitzero"`
 
 	HistoryRetention time.Duration `cbor:"375,keyasint,omitempty" json:",omitempty"` // of changes and audit events; a year unless set
+
+	Home      Home `cbor:"600,keyasint,omitzero" json:",omitzero"`
+	Plaintext bool `cbor:"601,keyasint,omitempty" json:",omitempty"` // only networks that ask for it are encrypted
+	Outbound  bool `cbor:"602,keyasint,omitempty" json:",omitempty"` // the containers of a rehearsal may connect to other hosts
 }
 
 // LoginSettings name the OpenID provider at which people log in.
@@ -159,6 +167,24 @@ type UserToken struct {
 	// Who has it, in place of a secret: one of these at most. It has no Hash then, and does not expire.
 	Jobs   *TrustedJobs   `cbor:"8,keyasint,omitempty"`
 	People *TrustedPeople `cbor:"9,keyasint,omitempty"`
+
+	Logouts []Session `cbor:"600,keyasint,omitempty" json:",omitempty"` // of sessions that have not expired yet, oldest first
+	// LoggedOut ends all sessions that began up to then. It replaces the oldest of too many Logouts.
+	LoggedOut time.Time `cbor:"601,keyasint,omitzero" json:",omitzero"`
+}
+
+// SessionAge is the longest that a session of the web UI lasts.
+const SessionAge = 12 * time.Hour
+
+// Session identifies a login to the web UI by its start in Unix nanoseconds. Zero means none.
+type Session int64
+
+// Began returns when the user logged in.
+func (s Session) Began() time.Time { return time.Unix(0, int64(s)).UTC() }
+
+// Ended reports whether the user has logged out of a session that began with the token.
+func (t UserToken) Ended(s Session) bool {
+	return s != 0 && (!s.Began().After(t.LoggedOut) || slices.Contains(t.Logouts, s))
 }
 
 // Secretless reports whether a token stands for jobs or people who show something else.

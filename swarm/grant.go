@@ -11,6 +11,10 @@ type ClusterGrant struct {
 	Grant   Grant     `cbor:"1,keyasint,omitzero"`
 	By      string    `cbor:"2,keyasint,omitempty"`
 	Created time.Time `cbor:"3,keyasint,omitzero"`
+
+	// Undecided marks a grant that the cluster added for what two environments were already sharing. It applies,
+	// and status asks an admin to confirm or revoke it.
+	Undecided bool `cbor:"600,keyasint,omitempty" json:",omitempty"`
 }
 
 // Command returns the shell command that adds the grant.

@@ -26,7 +26,13 @@ type AllocatedNetwork struct {
 	Encrypted bool           `cbor:"21,keyasint,omitempty"` // nothing of it passes between nodes in clear
 	IPv6      IPv6           `cbor:"22,keyasint,omitzero"`  // with its Gateway; it never changes
 	KnownAs   string         `cbor:"23,keyasint,omitempty"` // of a stack's own: the name by which other stacks find it too
+
+	Plaintext bool `cbor:"600,keyasint,omitempty" json:",omitempty"` // its declaration turns encryption off
+	ByDefault bool `cbor:"601,keyasint,omitempty" json:",omitempty"` // it is Encrypted without having asked for that
 }
+
+// Encryptable reports whether a network that is not encrypted would be by default.
+func (n AllocatedNetwork) Encryptable() bool { return !n.Encrypted && !n.Plaintext && !n.IPv6.Enabled }
 
 // Subnets is what a network has, for people: "10.0.0.0/24, fd12:3456:789a::/64".
 func (n AllocatedNetwork) Subnets() string {
@@ -180,4 +186,10 @@ func (n Network) checkFour() error {
 func within(subnet netip.Prefix, text string) bool {
 	address, err := netip.ParseAddr(text)
 	return err == nil && subnet.Contains(address)
+}
+
+// Contains reports whether an IPv4 address is in the network's subnet.
+func (n AllocatedNetwork) Contains(address string) bool {
+	subnet, err := netip.ParsePrefix(n.Subnet)
+	return err == nil && within(subnet, address)
 }

@@ -42,6 +42,7 @@ const (
 
 	RiskDatabaseUpgrade RiskCode = "database-upgrade" // a database stops while its data is converted to another major version
 	RiskRevivedValue    RiskCode = "revived-value"    // a rollback brings back a credential that has been replaced
+	RiskOverrideFile    RiskCode = "override-file"    // a file that nobody listed is merged because of its name
 )
 
 // Same reports whether two risks differ at most in their text.

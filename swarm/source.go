@@ -29,6 +29,10 @@ type Source struct {
 	// PreviewContext is the name of the commit statuses of previews. It is kept, because branch protection refers to it.
 	PreviewContext string `cbor:"520,keyasint,omitempty" json:",omitempty"`
 
+	// Separated is the ScopeName for which all that its stacks share has a grant. While it is empty, they find
+	// networks, volumes and secrets in the whole cluster, as in release 0.5.0.
+	Separated string `cbor:"600,keyasint,omitempty" json:",omitempty"`
+
 	Refreshes []StackRefresh `cbor:"261,keyasint,omitempty" json:",omitempty"` // the progress of Status.Refresh, by stack
 }
 

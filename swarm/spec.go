@@ -246,3 +246,7 @@ type Attachment struct {
 
 	Address6 string `cbor:"4,keyasint,omitempty"` // fixed, beside Address; empty means the one that follows from it
 }
+
+// ExternalContent marks a File that refers to an external secret or config. The File's Name and
+// Content fields consist of this prefix followed by the object's name in the cluster.
+const ExternalContent = "external:"

@@ -54,6 +54,8 @@ type Rendered struct {
 	Variables Digest `cbor:"255,keyasint,omitempty"` // secret blob: the stored variables that it was rendered with
 
 	Uses VariableUse `cbor:"375,keyasint,omitempty" json:"-"` // outside of Content, whose digest must not depend on it
+
+	Override bool `cbor:"600,keyasint,omitempty" json:"-"` // a file was merged only because of its name, such as compose.override.yaml
 }
 
 // Mode says how many tasks a service has, and whether they end.
@@ -316,6 +318,8 @@ type Network struct {
 	Encrypted  bool              `cbor:"21,keyasint,omitempty"` // between nodes
 	IPv6       IPv6              `cbor:"22,keyasint,omitzero"`
 	KnownAs    string            `cbor:"23,keyasint,omitempty"` // of a stack's own: the name by which other stacks find it too
+
+	Plaintext bool `cbor:"600,keyasint,omitempty" json:",omitempty"` // encrypt: false; without this and Encrypted, the cluster's default applies
 }
 
 // Volume is a named volume that a stack declares.

@@ -64,6 +64,7 @@ func (c *conversion) stack() (rendered, error) {
 	if err := c.routes(stack); err != nil {
 		return rendered{}, err
 	}
+	c.closePorts(stack)
 	c.analysis(stack)
 	c.keyValueStore(stack)
 	c.quorumGroups(stack)

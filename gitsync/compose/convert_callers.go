@@ -2,6 +2,7 @@ package compose
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -49,6 +50,28 @@ func (c *conversion) callers(from types.ServiceConfig, own extensionKeys) swarm.
 	slices.Sort(callers.Services)
 	callers.Services = slices.Compact(callers.Services)
 	return callers
+}
+
+// closePorts keeps the services with an allow list from publishing ports to other hosts, unless published: decides
+// who may use them. It runs after the routes, which may take their port from a published one.
+func (c *conversion) closePorts(stack *swarm.Stack) {
+	for i := range stack.Services {
+		service := &stack.Services[i]
+		from := c.model.Services[service.Name]
+		if !service.Callers.Limited || c.extension("services."+from.Name+".x-gitswarm", from.Extensions).text("published") != "" {
+			continue
+		}
+		for _, ports := range []*[]swarm.Port{&service.Ports, &service.Task.HostPorts} {
+			*ports = slices.DeleteFunc(*ports, func(port swarm.Port) bool {
+				address, _ := netip.ParseAddr(port.Address) // none means all addresses
+				if !address.IsLoopback() {
+					c.warnKey(from.Name, "ports", "port %d is not published, because allow: lists the only services that may connect; "+
+						"remove the port, or open it to everyone with x-gitswarm: {published: true}", port.Target)
+				}
+				return !address.IsLoopback()
+			})
+		}
+	}
 }
 
 // unknownCaller says why a text names no service, or "". Other stacks are not

@@ -23,6 +23,7 @@ func (c *conversion) networks() []swarm.Network {
 			Name: c.networkName(key), Internal: from.Internal, Attachable: from.Attachable,
 			External: bool(from.External), Labels: labels(from.Labels), Encrypted: c.encrypted(key, from),
 		}
+		network.Plaintext = !network.External && boolean.IsFalse(c.extension("networks."+key+".x-gitswarm", from.Extensions).text("encrypt"))
 		c.checkExternalName("networks."+key, strings.TrimPrefix(network.Name, "/"), network.External)
 		if network.External && swarm.IsHostNetwork(strings.TrimPrefix(network.Name, "/")) {
 			c.refuse(c.classes.at("networks."+key), "networks."+key, "", "%s is a built-in network local to each node; set network_mode: host (or none) on the service", network.Name[1:])
@@ -53,7 +54,7 @@ func (c *conversion) encrypted(key string, from types.NetworkConfig) bool {
 	option, asked := from.DriverOpts["encrypted"]
 	switch {
 	case asked && (boolean.IsFalse(own) || boolean.IsFalse(option)):
-		c.refuse(c.classes.at(rule), rule, "", "enables encryption regardless of its value; set it to \"\", or remove it to allow plaintext traffic between nodes")
+		c.refuse(c.classes.at(rule), rule, "", "enables encryption regardless of its value; set it to \"\", or replace it with x-gitswarm: {encrypt: false} to allow plaintext traffic between nodes")
 	case (asked || boolean.IsTrue(own)) && bool(from.External):
 		rule = "networks." + key
 		c.refuse(c.classes.at(rule), rule, "", "%s", saidElsewhere("encrypted", "encrypt: true"))

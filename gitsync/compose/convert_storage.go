@@ -228,7 +228,7 @@ func (c *conversion) content(task *swarm.TaskSpec, file swarm.File, section stri
 	at, key := c.classes.at(rule), string(file.Content)
 	file.Template = from.TemplateDriver != ""
 	if bool(from.External) {
-		file.Name = ExternalContent + cmp.Or(from.Name, file.Name)
+		file.Name = swarm.ExternalContent + cmp.Or(from.Name, file.Name)
 		file.Content = swarm.Digest(file.Name)
 	}
 	task.Files = append(task.Files, file)
@@ -238,7 +238,7 @@ func (c *conversion) content(task *swarm.TaskSpec, file swarm.File, section stri
 	_, isInline := c.result.Inline[key]
 	_, isPath := c.result.Paths[key]
 	switch {
-	case file.Kind == swarm.FileSecret && file.Name == ExternalContent+SigningKeySecret:
+	case file.Kind == swarm.FileSecret && file.Name == swarm.ExternalContent+SigningKeySecret:
 		c.refuse(at, rule, "", "%s is reserved for signing the cluster's commits; use a secret with another name", SigningKeySecret)
 		return nil
 	case bool(from.External) || isInline || isPath:

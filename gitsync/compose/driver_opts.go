@@ -116,7 +116,8 @@ func ReadDriverOpts(opts map[string]string) (swarm.Mount, error) {
 // ExternalVolume validates the name of an external volume and returns it in the cluster's form:
 // STACK_NAME becomes STACK/NAME.
 func ExternalVolume(name string) (string, error) {
-	if name = qualifiedName(name); !externalNames.MatchString(name) {
+	name = qualifiedName(name)
+	if plain, _ := swarm.SplitEnvironment(name); !externalNames.MatchString(plain) {
 		return "", errors.New("a name may contain only letters, digits, dots, dashes and underscores")
 	}
 	return name, nil

@@ -14,10 +14,6 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// ExternalContent marks a File that refers to an external secret or config. The File's Name and
-// Content fields consist of this prefix followed by the object's name in the cluster.
-const ExternalContent = "external:"
-
 // SigningKeySecret names the external secret that signs the cluster's commits. No stack may use it.
 const SigningKeySecret = "gitswarm-signing-key"
 

@@ -207,6 +207,12 @@ func (ch *change) command(c Command) error {
 	case c.DropWindow != nil:
 		ch.dropWindow(*c.DropWindow)
 		return nil
+	case c.Separate != nil:
+		return ch.separate(*c.Separate)
+	case c.EncryptNetworks != nil:
+		return ch.encryptNetworks(*c.EncryptNetworks)
+	case c.LogOut != nil:
+		return ch.logOut(*c.LogOut)
 	case c.PutRefreshes != nil:
 		return ch.putRefreshes(*c.PutRefreshes)
 	case c.UpdatePreview != nil:

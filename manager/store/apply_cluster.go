@@ -27,7 +27,7 @@ func (ch *change) putCluster(next swarm.Cluster) error {
 		ch.recordAccessChanges(old.Settings, next.Settings)
 		ch.recordKVLimits(old.Settings.KV, next.Settings.KV)
 		old.Settings.Grants, old.Settings.API = next.Settings.Grants, next.Settings.API // recorded above
-		old.Settings.KV = next.Settings.KV
+		old.Settings.KV, old.Settings.Home = next.Settings.KV, next.Settings.Home
 		for _, text := range clusterChanges(old, next) {
 			ch.event(swarm.Event{Kind: "cluster", Text: text + ch.byWhom()})
 		}
@@ -87,6 +87,7 @@ func (ch *change) putToken(token swarm.UserToken) error {
 	if token.Created.IsZero() {
 		token.Created = ch.now
 	}
+	ch.markPreviews()
 	put(ch.txn, tableTokens, token)
 	ch.event(swarm.Event{Kind: "operator", Text: "token " + token.ID + " (" + string(token.Role) + ") was made" + forWhom(token) + ch.byWhom()})
 	return nil
@@ -114,6 +115,7 @@ func (ch *change) dropToken(id string) error {
 		return fmt.Errorf("revoke token %q: %w: run `gitswarm user ls` to list tokens", id, ErrNotFound)
 	}
 	remove(ch.txn, tableTokens, token)
+	ch.markPreviews()
 	ch.event(swarm.Event{Kind: "operator", Text: "token " + id + " was revoked" + forWhom(token) + ch.byWhom()})
 	return nil
 }

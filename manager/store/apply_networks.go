@@ -50,3 +50,19 @@ func (ch *change) dropNetwork(id swarm.NetworkID) error {
 	ch.event(swarm.Event{Kind: "network", Text: "network " + string(id) + " was removed" + ch.byWhom()})
 	return nil
 }
+
+// encryptNetworks sets whether networks are encrypted by default, and applies that to those that exist.
+func (ch *change) encryptNetworks(on bool) error {
+	for _, n := range list[swarm.AllocatedNetwork](ch.txn, tableNetworks, "id") {
+		if on && n.Encryptable() || !on && n.ByDefault {
+			n.Encrypted, n.ByDefault = on, on
+			put(ch.txn, tableNetworks, n)
+		}
+	}
+	cluster, _ := get[swarm.Cluster](ch.txn, tableCluster, tableCluster)
+	if on && !cluster.Settings.Plaintext {
+		ch.event(swarm.Event{Kind: "network", Text: "the existing networks were encrypted" + ch.byWhom()})
+	}
+	cluster.Settings.Plaintext = !on
+	return ch.putCluster(cluster)
+}

@@ -99,6 +99,10 @@ type Command struct {
 
 	PutRefreshes *PutRefreshes `cbor:"261,keyasint,omitempty"` // the leader
 
+	Separate        *Separate `cbor:"600,keyasint,omitempty"` // the leader
+	EncryptNetworks *bool     `cbor:"601,keyasint,omitempty"` // operator: the default, also for the networks that exist
+	LogOut          *LogOut   `cbor:"602,keyasint,omitempty"` // a user
+
 	AdoptVolume *AdoptVolume `cbor:"160,keyasint,omitempty"` // operator
 
 	Abandon []copies.Abandonment `cbor:"167,keyasint,omitempty"` // operator; alone, or with DropVolumes

@@ -92,7 +92,7 @@ func networkKeys() []Row {
 		refused("networks.*.driver", "this driver is not supported; use overlay, or network_mode: host"),
 		honoured("networks.*.driver_opts", ""),
 		honoured(`networks.*.driver_opts."com.docker.network.driver.mtu"`, "bytes"),
-		honoured("networks.*.driver_opts.encrypted", "encrypts traffic between nodes; set it to \"\" or \"true\""),
+		honoured("networks.*.driver_opts.encrypted", "encrypts traffic between nodes whatever the cluster's default; set it to \"\" or \"true\""),
 		warned(`networks.*.driver_opts."com.docker.network.bridge.name"`, "has no effect: bridge names are assigned by gitswarm"),
 		honoured(`networks.*.driver_opts."com.docker.network.enable_ipv6"`, "").of("false"),
 		refused(`networks.*.driver_opts."com.docker.network.enable_ipv6"`, "set enable_ipv6: true on the network instead"),
@@ -120,7 +120,7 @@ func networkKeys() []Row {
 		honoured("networks.*.x-gitswarm.isolation", "services accept connections only from the services in their allow: list").of("strict"),
 		refused("networks.*.x-gitswarm.isolation", "invalid value; use strict, or remove the key"),
 		honoured("networks.*.x-gitswarm.encrypt", "same as driver_opts.encrypted").of("true"),
-		honoured("networks.*.x-gitswarm.encrypt", "").of("false"),
+		honoured("networks.*.x-gitswarm.encrypt", "turns off encryption between nodes, which new networks have by default").of("false"),
 		refused("networks.*.x-gitswarm.encrypt", "must be true or false"),
 	}
 }
