@@ -184,6 +184,8 @@ func (a *Agent) networkConfig(workers []*worker) (network.Config, uint64) {
 		API:       uint16(a.apiPort.Load()),
 		Upstream:  a.config.Upstream,
 		Router:    a.router.Listeners(),
+
+		ProbeWireGuard: network.CanEncrypt(),
 	}
 
 	away := make(map[swarm.TaskID]bool)

@@ -124,7 +124,7 @@ func (g underlay) behind(cfg Config, plans map[swarm.NetworkID]plan) map[netip.A
 			}
 		}
 	}
-	if slices.ContainsFunc(cfg.Services, publishesEncrypted) {
+	if cfg.ProbeWireGuard || slices.ContainsFunc(cfg.Services, publishesEncrypted) {
 		for _, via := range g.others {
 			meet(via)
 		}
@@ -164,7 +164,7 @@ func publishesEncrypted(s swarm.AssignedService) bool { return s.Encrypted && pu
 
 // layConduits adds the conduits to the host, and the ways through them.
 func layConduits(n names, cfg Config, g underlay, host *space, plans map[swarm.NetworkID]plan, mtu int) {
-	if g.alone() || !encrypts(cfg) && len(g.relays) == 0 {
+	if g.alone() || !encrypts(cfg) && !cfg.ProbeWireGuard && len(g.relays) == 0 {
 		return
 	}
 	g.layRelays(n, host)

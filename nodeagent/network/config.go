@@ -18,6 +18,8 @@ type Config struct {
 	Upstream  []string                // resolvers, "address" or "address:port"; empty means those of /etc/resolv.conf
 	Router    []netip.AddrPort        // where the reverse proxy listens; open to containers
 
+	ProbeWireGuard bool // keep WireGuard links to the other nodes even without an encrypted network, so that the path is known
+
 	API uint16 // used if Options.API is 0
 }
 

@@ -10,7 +10,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
+	"github.com/vishvananda/netlink"
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
 	"github.com/gitswarm/gitswarm/internal/util/fsutil/atomicfile"
@@ -18,8 +20,8 @@ import (
 )
 
 // keyFile begins the names of files with private keys; the edition follows. They
-// are in the form that `wg set … private-key FILE` takes, and lie in the run
-// folder: a reboot takes them with the links that use them, and no disk has them.
+// are in the form that `wg set … private-key FILE` takes, and are on disk, so that
+// a node rejoins its networks after a reboot without a manager. A stolen key decrypts no earlier traffic.
 const keyFile = "wireguard."
 
 // loadKeys reads this node's keys, by edition. A node that has none makes one.
@@ -68,7 +70,7 @@ func moveKeys(from, to string) error {
 			err = os.Remove(file)
 		}
 		if err != nil {
-			return fmt.Errorf("move WireGuard key off disk: %w", err)
+			return fmt.Errorf("move WireGuard key: %w", err)
 		}
 	}
 	return nil
@@ -111,7 +113,7 @@ func (n *Network) renewKeys(cfg Config) error {
 	if err != nil || slices.ContainsFunc(n.keys, func(k ownKey) bool { return k.Edition == *wanted }) {
 		return err
 	}
-	key, err := makeKey(n.options.RunDir, *wanted)
+	key, err := makeKey(n.options.Dir, *wanted)
 	if err != nil {
 		return err
 	}
@@ -173,8 +175,18 @@ func (n *Network) tell() {
 func (n *Network) Keys() []swarm.NodeKey {
 	n.reports.Lock()
 	defer n.reports.Unlock()
+	if !CanEncrypt() {
+		return nil // the managers then leave new networks unencrypted, and say so
+	}
 	return slices.Clone(n.told)
 }
+
+// CanEncrypt reports whether the host has WireGuard, or TUN devices to run it in user space.
+var CanEncrypt = sync.OnceValue(func() bool {
+	_, noTUN := os.Stat("/dev/net/tun")
+	_, noWireGuard := netlink.GenlFamilyGet("wireguard") // this loads the module
+	return noTUN == nil || noWireGuard == nil
+})
 
 // FarEnds lists the nodes that this one reaches by conduits, by node and edition.
 func (n *Network) FarEnds() ([]swarm.WireGuardPeer, error) {

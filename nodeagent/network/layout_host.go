@@ -28,14 +28,14 @@ func layHost(n names, cfg Config, g underlay, plans map[swarm.NetworkID]plan, co
 	for _, id := range sorted(plans) {
 		p := plans[id]
 		bridge := link{Kind: "bridge", Alias: n.alias(string(id)), MTU: p.mtu, Up: true, Strict: true, Echo: g.program, Proxy: p.Encrypted && !g.alone()}
-		host.Table.keepApart(p, p.half)
+		host.Table.keepApart(p, ip4, p.half)
 		bridge.MAC = mac(p.subnet.Addr())
 		if p.gateway.IsValid() {
 			bridge.MAC = mac(p.gateway)
 			bridge.Addresses = []netip.Prefix{netip.PrefixFrom(p.gateway, p.subnet.Bits())}
 		}
 		if p.six.subnet.IsValid() {
-			host.Table6.keepApart(p, p.six)
+			host.Table6.keepApart(p, ip6, p.six)
 			bridge.IPv6, bridge.Addresses = true, append(bridge.Addresses, netip.PrefixFrom(p.six.gateway, p.six.subnet.Bits()))
 		}
 		host.Links[p.bridge] = bridge
@@ -75,16 +75,31 @@ func (t *table) has(set, key string) bool {
 }
 
 // keepApart tells a table of a network.
-func (t *table) keepApart(p plan, its half) {
+func (t *table) keepApart(p plan, f family, its half) {
 	t.add("bridges", p.bridge)
 	t.add("within", p.bridge+" . "+p.bridge)
 	if p.Internal {
 		t.add("internal", p.bridge)
 	}
+	if p.Offline {
+		t.takeOffline(p.bridge, f)
+	}
 	if its.gateway.IsValid() {
 		t.add("gateways", its.gateway.String())
 		t.add("own", p.bridge+" . "+its.gateway.String())
 	}
+}
+
+// takeOffline keeps the containers of a bridge from connecting to other hosts. They still reach the cluster's
+// published ports.
+func (t *table) takeOffline(bridge string, f family) {
+	const offline = "offline"
+	if _, exists := t.Sets[offline]; !exists {
+		t.Sets[offline] = set{Key: []string{nft.TypeLink}, Elements: new(elements)}
+		from := in(offline, iifname())
+		t.prepend("outward", append([]rule{newRule(from, established(), accept()), newRule(from, published(), accept())}, f.forbid(from)...)...)
+	}
+	t.add(offline, bridge)
 }
 
 // hostTable is the host's table of a family, without elements: it keeps the

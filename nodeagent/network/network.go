@@ -38,8 +38,8 @@ import (
 
 // Options say where a Network lives.
 type Options struct {
-	Dir       string       // required: state that outlives a reboot
-	RunDir    string       // required: private keys, and namespaces below RunDir/netns; it must not outlive a reboot
+	Dir       string       // required: state that outlives a reboot, with the private keys
+	RunDir    string       // required: namespaces below RunDir/netns; it must not outlive a reboot
 	Prefix    string       // begins the names of links: one to four of a–z and 0–9; empty means "gs"; one for each daemon on a host
 	HostNetNS string       // network namespace that is the host; empty means this process's own
 	Balancing Balancing    // optional
@@ -177,7 +177,7 @@ func Open(ctx context.Context, o Options) (_ *Network, err error) {
 	if err = n.openSockets(); err != nil {
 		return nil, fmt.Errorf("open network: %w", err)
 	}
-	if n.keys, err = loadKeys(o.RunDir, o.Dir); err != nil {
+	if n.keys, err = loadKeys(o.Dir, o.RunDir); err != nil {
 		return nil, fmt.Errorf("open network: %w", err)
 	}
 	for _, key := range n.keys {

@@ -61,9 +61,11 @@ type suffix struct {
 }
 
 func suffixesOf(n swarm.AssignedNetwork) []suffix {
-	all := []suffix{{"." + strings.ToLower(n.ID.Flat()), n.ID}}
-	if n.KnownAs != "" {
-		all = append(all, suffix{"." + strings.ToLower(n.KnownAs), n.ID})
+	var all []suffix
+	for _, qualified := range []string{n.ID.Flat(), n.KnownAs} {
+		if name, _ := swarm.SplitEnvironment(qualified); name != "" {
+			all = append(all, suffix{"." + strings.ToLower(name), n.ID})
+		}
 	}
 	return all
 }
