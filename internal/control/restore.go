@@ -88,6 +88,7 @@ type PlannedRestore struct {
 	Next    []PlannedStep // further restores, for the other replicas that the request concerns
 	Waits   string        // why the restore cannot stop its service yet
 
+	Masked   bool
 	Replaces swarm.NodeID // has intact data that the restore sets aside
 	Failover bool         // Copy is the standby copy of a volume on a lost node, and a failover does the work
 }
@@ -120,6 +121,8 @@ type RestorePlan struct {
 
 	Copy     *PlannedCopy `json:"copy,omitempty" doc:"set if a copy on a node or a recovery window is restored; backup is then empty"`
 	Replaces string       `json:"replaces,omitempty" doc:"hostname of the node whose intact data would be set aside"`
+
+	Masked bool `json:"masked,omitempty" doc:"the backup passes through its volume's mask"`
 
 	Point *PlannedPoint `json:"point,omitempty" doc:"present if the request has at or before, or a recovery window is restored"`
 

@@ -51,10 +51,10 @@ func (s *statements) add(kind StatementKind, texts ...string) {
 
 // Describe puts a plan into words, for the CLI and the web UI. The verb is "would restore" or "restoring", and
 // times are in the zone of now.
-func (p RestorePlan) Describe(verb string, masked bool, now time.Time) []Statement {
+func (p RestorePlan) Describe(verb string, now time.Time) []Statement {
 	lines := statements(p.Point.Describe(now))
 	lines.add(StatementFact, fmt.Sprintf("%s %s on %s from %s", verb, p.Volume+OfReplicas(p.Replicas), p.Node, p.describeSource(p.Backup, p.Copy, now)))
-	if masked {
+	if p.Masked {
 		lines.add(StatementFact, "the data passes through the mask of "+p.source())
 	}
 	lines.add(StatementFact, p.Note)

@@ -30,9 +30,6 @@ const Previews = "previews"
 // MaskFailed ends the drill of a seed whose masking has failed. It says nothing about the backup.
 const MaskFailed swarm.RestoreFailure = "mask-failed"
 
-// Production is the name under which a source without environments finds its own data.
-const Production = "production"
-
 // Permits reports whether a receiver may get the backups that a service makes.
 func Permits(grants []swarm.Grant, service swarm.ServiceID, receiver string, masked bool) bool {
 	return slices.ContainsFunc(grants, func(g swarm.Grant) bool {
@@ -44,7 +41,7 @@ func Permits(grants []swarm.Grant, service swarm.ServiceID, receiver string, mas
 // Refusal explains why Permits is false for a volume, and what changes that.
 func Refusal(volume swarm.VolumeID, service swarm.ServiceID, receiver string, masked bool) string {
 	grant := func(rule string) string {
-		return fmt.Sprintf("`gitswarm policy grant %s %s %s`", service, rule, receiver)
+		return "`" + swarm.Grant{Stack: service.Stack(), Service: service.Name(), Rule: rule, Value: receiver}.Command() + "`"
 	}
 	if masked {
 		return fmt.Sprintf("the data of %s needs a grant. An administrator can run %s", volume.Shown(), grant(MaskedData))
@@ -55,11 +52,11 @@ func Refusal(volume swarm.VolumeID, service swarm.ServiceID, receiver string, ma
 
 // FindSource returns the source that deploys an environment of the same repository as own.
 func FindSource(sources []swarm.Source, own swarm.Source, environment string) (swarm.Source, bool) {
-	if cmp.Or(own.EnvironmentName(), Production) == environment {
+	if cmp.Or(own.EnvironmentName(), swarm.Production) == environment {
 		return own, true
 	}
 	at := slices.IndexFunc(sources, func(s swarm.Source) bool {
-		return s.URL == own.URL && cmp.Or(s.EnvironmentName(), Production) == environment
+		return s.URL == own.URL && cmp.Or(s.EnvironmentName(), swarm.Production) == environment
 	})
 	if at < 0 {
 		return swarm.Source{}, false

@@ -129,7 +129,7 @@ func (s *Server) planRestore(ctx context.Context, in *struct {
 	}
 	snap := s.snapshot(ctx).Snapshot
 	restore := status.RestoreOf(snap, plan.Restore)
-	view := RestorePlan{Volume: restore.Volume, Node: restore.Node, Newer: []NewerCopy{}, Point: point}
+	view := RestorePlan{Volume: restore.Volume, Node: restore.Node, Newer: []NewerCopy{}, Point: point, Masked: plan.Masked}
 	if point == nil && plan.Copy.Kind == copies.Window { // its newest moment moves on
 		view.Point = &control.PlannedPoint{Time: plan.Copy.Taken}
 	}
@@ -156,7 +156,7 @@ func (s *Server) planRestore(ctx context.Context, in *struct {
 	if err != nil {
 		zone = time.UTC
 	}
-	view.Description = view.Describe("would restore", request.Mask, snap.Now.In(zone))
+	view.Description = view.Describe("would restore", snap.Now.In(zone))
 	return answer(view)
 }
 

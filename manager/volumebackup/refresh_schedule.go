@@ -15,7 +15,7 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// A scheduled refresh is what `volume restore STACK --from OTHER --mask` does, but it needs grants and takes no
+// A scheduled refresh is what `volume restore STACK --from OTHER` does, but it needs grants and takes no
 // backup. Its restores are the only record of a run in progress, so a new leader cannot begin a second one.
 
 const (
@@ -133,7 +133,7 @@ func (t *term) nextRefresh(state swarm.StackRefresh) time.Time {
 func (t *term) refreshStack(ctx context.Context, state swarm.StackRefresh, from swarm.StackName) swarm.StackRefresh {
 	now, due := t.Store.Now(), t.nextRefresh(state)
 	failure := func(text string) swarm.RefreshProblem {
-		return swarm.RefreshProblem{Text: text, Command: fmt.Sprintf("gitswarm volume restore %s --from %s --mask", state.Stack, from)}
+		return swarm.RefreshProblem{Text: text, Command: fmt.Sprintf("gitswarm volume restore %s --from %s", state.Stack, from)}
 	}
 	last, exists := lastCopyInto(t.Store.View(), state.Stack, state.Since)
 	switch interrupted := last.Staging.Failure == swarm.RestoreInterrupted; {

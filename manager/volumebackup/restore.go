@@ -103,6 +103,7 @@ func (t *term) describePlan(ctx context.Context, view *store.View, request contr
 	}
 	plan := control.PlannedRestore{
 		Restore: job.Restore, Backup: job.from.Backup, Copy: job.from, Newer: list.Where(mayReturn).NewerThan(job.from), Replaces: intactOn(job.Node),
+		Masked: job.recipe.id != "",
 	}
 	plan.Restore.Staging.Warning = strings.TrimSpace(job.Staging.Warning + "\n" + t.describeMigrations(ctx, job))
 	for _, step := range job.next {

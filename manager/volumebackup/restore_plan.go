@@ -65,7 +65,13 @@ func (t *term) planFrom(ctx context.Context, view *store.View, request control.R
 	}
 	from := steps[0].from
 	if from.Kind == copies.Seed {
-		return job, errors.New("a seed may be masked, so it cannot be restored; to fill another environment, pass --from and --mask")
+		return job, errors.New("a seed may be masked, so it cannot be restored; to fill another environment, pass --from")
+	}
+	if to := holderOfVolume(view, request.Volume); from.Volume != request.Volume && holderOfVolume(view, from.Volume) != to {
+		var refusal string
+		if request.Mask, refusal, err = t.release(ctx, view, from.Volume, to); err != nil || refusal != "" {
+			return job, cmp.Or(err, errors.New(refusal))
+		}
 	}
 	if request.Mask {
 		return t.planMasked(ctx, view, l, request, steps)

@@ -12,7 +12,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/hostdir"
-	"github.com/gitswarm/gitswarm/internal/seeding"
+	"github.com/gitswarm/gitswarm/internal/separation"
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -40,6 +40,9 @@ type setPlan struct {
 func (t *term) planRestoreSet(ctx context.Context, view *store.View, request control.StackRestoreRequest, lists map[swarm.VolumeID]copies.List) (p setPlan, err error) {
 	if request.From == request.Stack {
 		request.From = ""
+	}
+	if request.From != "" && holderOfStack(view, request.From) != holderOfStack(view, request.Stack) {
+		request.Mask = true
 	}
 	p = setPlan{request: request, lists: lists, now: t.Store.Now(), StackRestore: control.StackRestore{Stack: string(request.Stack), From: string(request.From)}}
 	if p.data, err = t.stackDataOf(ctx, view, request.Stack); err != nil {
@@ -90,7 +93,15 @@ func sourceVolume(view *store.View, volume swarm.VolumeID, from swarm.StackName)
 	if from == view.VolumeOwner(volume) {
 		return volume
 	}
-	return ownership.Names(view.VolumeNames()).Resolve(swarm.NewVolumeID(from, swarm.ServiceID(view.VolumeName(volume)).Name()))
+	names, name := ownership.Names(view.VolumeNames()), swarm.ServiceID(view.VolumeName(volume)).Name()
+	if dir, isHost := hostdir.PathOf(volume); isHost { // either environment may have its own version of the directory
+		dir = separation.WrittenPath(dir)
+		own := hostdir.VolumeName(separation.OwnPath(holderOfStack(view, from).environment, dir))
+		if name = hostdir.VolumeName(dir); len(view.CopiesOf(names.Resolve(swarm.NewVolumeID(from, own)))) > 0 {
+			name = own
+		}
+	}
+	return names.Resolve(swarm.NewVolumeID(from, name))
 }
 
 // planVolume adds the restores of one volume to a plan.
@@ -106,10 +117,12 @@ func (t *term) planVolume(ctx context.Context, view *store.View, p *setPlan, vol
 		return err
 	}
 	if p.request.Mask && len(list) > 0 {
-		if reason, err := t.planMask(ctx, view, p, source); err != nil {
+		var refusal string
+		if p.masks, refusal, err = t.release(ctx, view, source, holderOfStack(view, p.request.Stack)); err != nil {
 			return err
-		} else if reason != "" {
-			p.data.skip(name, reason)
+		}
+		if refusal != "" {
+			p.data.skip(name, refusal)
 			return nil
 		}
 	}
@@ -129,30 +142,6 @@ func (t *term) planVolume(ctx context.Context, view *store.View, p *setPlan, vol
 		err = cmp.Or(err, t.planCopy(ctx, view, p, volume, c, ""))
 	}
 	return err
-}
-
-// planMask decides whether a source volume is masked. It returns the reason if the volume has to be skipped.
-func (t *term) planMask(ctx context.Context, view *store.View, p *setPlan, volume swarm.VolumeID) (reason string, _ error) {
-	name := view.VolumeName(volume)
-	s, err := t.target(ctx, view, volume)
-	if errors.Is(err, errUnconfigured) {
-		if !p.request.DryRun && len(p.lists[volume].OfKind(copies.Backup)) == 0 {
-			return name.Shown() + " has no backups", nil
-		}
-		if s, err = t.requestedTarget(ctx, view, volume); err != nil {
-			return name.Shown() + " has no mask, because no service uses it", nil
-		}
-	} else if err != nil {
-		return "", err
-	}
-	receiver := seeding.Previews
-	if source, _ := view.Source(p.data.record.Source); p.data.record.Preview == nil {
-		receiver = cmp.Or(source.EnvironmentName(), seeding.Production)
-	}
-	if p.masks = s.policy.Mask != nil; !p.masks && !seeding.Permits(view.Grants(), s.service, receiver, false) {
-		return seeding.Refusal(name, s.service, receiver, false), nil
-	}
-	return "", nil
 }
 
 // skipError explains why a restore of a stack leaves a volume as it is.
@@ -192,7 +181,7 @@ func (p *setPlan) choose(view *store.View, l layout, source swarm.VolumeID, list
 			"to set back every volume, pass the ID of a backup of the stack")}
 	}
 	for _, slot := range l.eachSlot() {
-		anyCopy := (source == l.id || !list.Intact()) && !p.request.Mask
+		anyCopy := (source == l.id || !list.Intact()) && !p.masks
 		c, err := chooser{view, control.RestoreRequest{Volume: l.id, From: source, AnyCopy: anyCopy}, list}.copyFor(slot)
 		switch {
 		case err != nil && len(list.OfSlots(slot)) == 0 && slot != "": // that replica has never had data

@@ -102,7 +102,7 @@ func restoreCommand(a *cli.App) *cobra.Command {
 	flags.BoolVar(&request.SkipVerify, "skip-verify", false, "switch to the restored data without starting the service on it first")
 	flags.BoolVar(&request.SkipPreStart, "skip-pre-start", false, skipPreStartUsage)
 	flags.BoolVar(&request.AllowPreview, "allow-preview", false, "with --from: allow restoring into a pull request preview")
-	flags.BoolVar(&request.Mask, "mask", false, "with --from: pass the backup through the mask of its x-gitswarm.backup")
+	flags.BoolVar(&request.Mask, "mask", false, "with --from: apply the backup's mask within an environment too; between environments it always applies")
 	flags.BoolVar(&dryRun, "dry-run", false, "only show which copy would be restored, and any newer ones")
 	flags.BoolVar(&cancel, "cancel", false, "cancel the restore that is in progress")
 	addPointFlags(cmd)
@@ -154,9 +154,9 @@ func runRestore(ctx context.Context, a *cli.App, request restoreRequest, dryRun 
 	case err != nil:
 		return err
 	case dryRun:
-		return a.Show(plan, func(bool) { showRestorePlan(a.Stdout, "would restore", plan, request.Mask, time.Now()) })
+		return a.Show(plan, func(bool) { showRestorePlan(a.Stdout, "would restore", plan, time.Now()) })
 	default:
-		showRestorePlan(a.Stderr, "restoring", plan, request.Mask, time.Now())
+		showRestorePlan(a.Stderr, "restoring", plan, time.Now())
 	}
 	if plan.Copy != nil && plan.Copy.FailoverFrom != "" {
 		failover := failoverRequest{Volume: plan.Volume, Node: plan.Copy.FailoverFrom, DryRun: true}

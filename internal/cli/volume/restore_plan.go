@@ -9,8 +9,8 @@ import (
 )
 
 // showRestorePlan prints the description that the web UI shows too, with the times in this host's zone.
-func showRestorePlan(w io.Writer, verb string, plan control.RestorePlan, masked bool, now time.Time) {
-	showStatements(w, plan.Describe(verb, masked, now))
+func showRestorePlan(w io.Writer, verb string, plan control.RestorePlan, now time.Time) {
+	showStatements(w, plan.Describe(verb, now))
 }
 
 func showStatements(w io.Writer, statements []control.Statement) {
