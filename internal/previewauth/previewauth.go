@@ -11,6 +11,7 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/gitswarm/gitswarm/swarm"
@@ -52,53 +53,87 @@ const (
 	sessionAudience = "session " // likewise
 )
 
-// Link returns the token of a share link, which works on all hosts. Equal arguments give equal tokens.
-func (k Key) Link(expires time.Time) string { return k.sign(linkAudience, expires, expires) }
+// A Login is what a token grants.
+type Login struct {
+	Until time.Time // when its session ends; zero if there is none
 
-// Ticket returns a short-lived token that starts a session on host. The session ends at until.
-func (k Key) Ticket(host string, now, until time.Time) string {
-	return k.sign(ticketAudience+host, now.Add(ticketTTL), until)
+	// These are set if a user of the web UI has opened the preview, and end the session with that user's.
+	Token   string // ID of the user token
+	Session swarm.Session
 }
 
-// Redeem verifies a link or ticket, and returns the end of the session that it grants.
-func (k Key) Redeem(token, host string, now time.Time) (until time.Time, ok bool) {
-	if until, ok = k.verify(token, linkAudience, now); ok {
-		return until, true
+// Admitted reports whether the login's user, if it has one, is still among users and has not logged out.
+func (l Login) Admitted(users []swarm.PreviewUser) bool {
+	return l.Token == "" || slices.ContainsFunc(users, func(u swarm.PreviewUser) bool {
+		return u.Token == l.Token && (l.Session == 0 || l.Session > u.LoggedOut && !slices.Contains(u.Logouts, l.Session))
+	})
+}
+
+// Link returns the token of a share link, which works on all hosts. Equal arguments give equal tokens.
+func (k Key) Link(expires time.Time) string {
+	return k.sign(linkAudience, expires, Login{Until: expires})
+}
+
+// Ticket returns a short-lived token that starts a session on host.
+func (k Key) Ticket(host string, now time.Time, login Login) string {
+	return k.sign(ticketAudience+host, now.Add(ticketTTL), login)
+}
+
+// Redeem verifies a link or ticket.
+func (k Key) Redeem(token, host string, now time.Time) (login Login, ok bool) {
+	if login, ok = k.verify(token, linkAudience, now); ok {
+		return login, true
 	}
 	return k.verify(token, ticketAudience+host, now)
 }
 
 // Session returns the value of the session cookie for host.
-func (k Key) Session(host string, until time.Time) string {
-	return k.sign(sessionAudience+host, until, until)
+func (k Key) Session(host string, login Login) string {
+	return k.sign(sessionAudience+host, login.Until, login)
 }
 
-// VerifySession verifies the value of a session cookie, and returns when the session ends.
-func (k Key) VerifySession(value, host string, now time.Time) (until time.Time, ok bool) {
+// VerifySession verifies the value of a session cookie.
+func (k Key) VerifySession(value, host string, now time.Time) (login Login, ok bool) {
 	return k.verify(value, sessionAudience+host, now)
 }
 
-// A token consists of its expiry and the end of its session, both in Unix seconds, and their MAC.
+// A token consists of its expiry and the end of its session, both in Unix seconds, then its user's session and
+// token ID if it has a user, and their MAC.
 const (
-	timesSize = 16
-	macSize   = 20
+	timesSize   = 16
+	sessionSize = 8
+	macSize     = 20
 )
 
-func (k Key) sign(audience string, expires, until time.Time) string {
-	times := binary.BigEndian.AppendUint64(nil, uint64(expires.Unix()))
-	times = binary.BigEndian.AppendUint64(times, uint64(until.Unix()))
-	return base64.RawURLEncoding.EncodeToString(append(times, k.mac(times, []byte(audience))[:macSize]...))
+func (k Key) sign(audience string, expires time.Time, login Login) string {
+	data := binary.BigEndian.AppendUint64(nil, uint64(expires.Unix()))
+	data = binary.BigEndian.AppendUint64(data, uint64(login.Until.Unix()))
+	if login.Token != "" {
+		data = append(binary.BigEndian.AppendUint64(data, uint64(login.Session)), login.Token...)
+	}
+	return base64.RawURLEncoding.EncodeToString(append(data, k.signature(data, audience)...))
 }
 
-func (k Key) verify(token, audience string, now time.Time) (until time.Time, ok bool) {
-	data, err := base64.RawURLEncoding.DecodeString(token)
-	if err != nil || len(k) == 0 || len(data) != timesSize+macSize {
-		return time.Time{}, false
+// signature covers the user after the audience, and the two are separated by a byte that no host name has.
+func (k Key) signature(data []byte, audience string) []byte {
+	if len(data) > timesSize {
+		audience += "\n"
 	}
+	return k.mac(data[:timesSize], []byte(audience), data[timesSize:])[:macSize]
+}
+
+func (k Key) verify(token, audience string, now time.Time) (login Login, ok bool) {
+	data, err := base64.RawURLEncoding.DecodeString(token)
+	if err != nil || len(k) == 0 || len(data) < timesSize+macSize {
+		return Login{}, false
+	}
+	data, signature := data[:len(data)-macSize], data[len(data)-macSize:]
 	expires := time.Unix(int64(binary.BigEndian.Uint64(data)), 0)
-	until = time.Unix(int64(binary.BigEndian.Uint64(data[timesSize/2:])), 0)
-	signed := hmac.Equal(data[timesSize:], k.mac(data[:timesSize], []byte(audience))[:macSize])
-	return until, signed && now.Before(expires) && now.Before(until)
+	login.Until = time.Unix(int64(binary.BigEndian.Uint64(data[timesSize/2:])), 0)
+	if user := data[timesSize:]; len(user) > sessionSize {
+		login.Session, login.Token = swarm.Session(binary.BigEndian.Uint64(user)), string(user[sessionSize:])
+	}
+	return login, hmac.Equal(signature, k.signature(data, audience)) && now.Before(expires) && now.Before(login.Until)
 }
 
 func (k Key) mac(parts ...[]byte) []byte {

@@ -100,6 +100,7 @@ type Upkeep interface {
 type Users interface {
 	PutToken(ctx context.Context, token swarm.UserToken, by string) error
 	DropToken(ctx context.Context, id, by string) error
+	LogOut(ctx context.Context, tokens []string, session swarm.Session) error
 }
 
 // Managers is what this manager knows of all managers.

@@ -15,6 +15,8 @@ type peopleBody struct {
 	Source string `json:"source,omitempty" maxLength:"255" doc:"restrict access to this source; only for the viewer and ci roles"`
 
 	Environment string `json:"environment,omitempty" maxLength:"63" doc:"restrict access to this environment; not for the admin role"`
+
+	Force bool `json:"force,omitempty" doc:"trust addresses even if the provider may not have verified them"`
 }
 
 // trustPeople lets people in by what their provider says of them.
@@ -22,6 +24,10 @@ func (s *Server) trustPeople(ctx context.Context, in *struct{ Body peopleBody })
 	people, name, err := s.logins.Rule(in.Body.Kind, in.Body.Value)
 	if err != nil {
 		return nil, Invalid(err.Error(), "")
+	}
+	if people.Group == "" && !in.Body.Force && s.logins.MayNotVerifyEmail(ctx) {
+		return nil, Conflict("Gitea and Forgejo report every address as verified, so any of their users could claim this one",
+			"use `gitswarm user trust group ORGANIZATION`, or enable REGISTER_EMAIL_CONFIRM there and pass --force")
 	}
 	scope, err := tokenScope(in.Body.Source, in.Body.Environment)
 	if err != nil {
@@ -49,6 +55,6 @@ func (s *Server) callerOfSession(text string) (access.Caller, error) {
 		return access.Caller{}, err
 	}
 	who := access.OfToken(visitor.Token)
-	who.Name, who.Until = visitor.Name, visitor.Until
+	who.Name, who.Until, who.Session = visitor.Name, visitor.Until, visitor.Session
 	return who, nil
 }

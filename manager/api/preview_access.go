@@ -3,11 +3,14 @@ package api
 import (
 	"context"
 	"net/http"
+	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/previewauth"
 	"github.com/gitswarm/gitswarm/manager/api/access"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 type (
@@ -68,9 +71,17 @@ func (s *Server) openPreview(ctx context.Context, in *openPreviewParams) (*body[
 	if err != nil {
 		return nil, err
 	}
-	login, err := s.previews().OpenPreview(ctx, source, in.Name, in.Body.URL)
+	caller := access.CallerOf(ctx)
+	login := previewauth.Login{Until: time.Now().Add(previewauth.SessionTTL), Token: caller.Token, Session: caller.Session}
+	if caller.Session != 0 { // its logout is remembered for no longer
+		login.Until = caller.Session.Began().Add(swarm.SessionAge)
+	}
+	if token := access.TokenOf(s.tokens(), caller.Token); token.ID != "" && token.Expired(login.Until) {
+		login.Until = token.Expires
+	}
+	url, err := s.previews().OpenPreview(ctx, source, in.Name, in.Body.URL, login)
 	if err != nil {
 		return nil, err
 	}
-	return answer(control.PreviewVisit{URL: login})
+	return answer(control.PreviewVisit{URL: url})
 }

@@ -33,6 +33,8 @@ type tokenBody struct {
 
 func (s *Server) tokenRoutes(to router) {
 	add(to, reading("authority", "/v1/authority", "Get the cluster's root certificates; no token required"), s.authority)
+	add(to, acting("log-in", "/v1/sessions", "Exchange a user token for a session of the web UI"), s.logIn)
+	add(to, acting("log-out", "/v1/sessions/end", "End a session, with its streams, terminals and preview logins"), s.logOut)
 	add(to, reading("list-tokens", "/v1/tokens", "List user tokens, without their secrets"), s.listTokens)
 	add(to, acting("add-token", "/v1/tokens", "Create a user token; the secret is returned only in this response"), s.addToken)
 	add(to, acting("trust-jobs", "/v1/tokens/jobs", "Allow a repository's CI jobs to authenticate with OIDC ID tokens"), s.trustJobs)

@@ -75,3 +75,8 @@ func (s *Controller) PutToken(ctx context.Context, token swarm.UserToken, by str
 func (s *Controller) DropToken(ctx context.Context, id, by string) error {
 	return s.propose(ctx, store.Command{By: by, DropToken: &id})
 }
+
+// LogOut ends a session that the tokens admit.
+func (s *Controller) LogOut(ctx context.Context, tokens []string, session swarm.Session) error {
+	return s.propose(ctx, store.Command{LogOut: &store.LogOut{Tokens: tokens, Session: session}})
+}

@@ -19,6 +19,13 @@ func previewAccess(view *store.View, preview previewenv.Preview) swarm.PreviewAc
 	for _, stack := range preview.Stacks {
 		access.Stacks = append(access.Stacks, stack.Name)
 	}
+	for _, token := range view.Tokens() {
+		user := swarm.PreviewUser{Token: token.ID, Logouts: token.Logouts}
+		if !token.LoggedOut.IsZero() {
+			user.LoggedOut = swarm.Session(token.LoggedOut.UnixNano())
+		}
+		access.Users = append(access.Users, user)
+	}
 	return access
 }
 

@@ -15,9 +15,8 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// Session lifetimes.
+// Lifetimes of a session from single sign-on, besides swarm.SessionAge.
 const (
-	maxSessionAge = 12 * time.Hour   // absolute limit
 	idleTimeout   = time.Hour        // applies when no browser tab renews the session
 	renewInterval = 10 * time.Minute // maximum duration of a streaming response; the web UI then reconnects with a renewed cookie
 )
@@ -30,16 +29,16 @@ func IsSession(text string) bool { return strings.HasPrefix(text, sessionPrefix)
 
 // session is the content of a logged-in user's session cookie.
 type session struct {
-	Name  string   `json:"n"`
-	Rules []string `json:"r"` // IDs of the user tokens whose trust rules matched, in order of precedence
-	Began int64    `json:"b"`
-	Shown int64    `json:"s"` // Unix time of the last renewal
+	ID    swarm.Session `json:"i"`
+	Name  string        `json:"n"`
+	Rules []string      `json:"r"`           // IDs of the user tokens that admit the user, in order of precedence
+	Shown int64         `json:"s,omitempty"` // Unix time of the last renewal; zero for a token's session, which has no idle timeout
 }
 
 // startSession returns a new encrypted session, or an error if no rule matches the user.
 func (f *Flow) startSession(cluster swarm.Cluster, p user) (string, error) {
-	now := time.Now().Unix()
-	sess := session{Name: p.name(), Began: now, Shown: now}
+	now := time.Now()
+	sess := session{ID: swarm.Session(now.UnixNano()), Name: p.name(), Shown: now.Unix()}
 	for _, rule := range rulesFor(p, f.Tokens()) {
 		sess.Rules = append(sess.Rules, rule.ID)
 	}
@@ -50,29 +49,45 @@ func (f *Flow) startSession(cluster swarm.Cluster, p user) (string, error) {
 	return sessionPrefix + text, err
 }
 
-// Visitor is a logged-in user.
-type Visitor struct {
-	Name  string          // shown in events
-	Token swarm.UserToken // determines the user's permissions
-	Until time.Time       // when the session must be validated again
+// Start returns a new encrypted session for the holder of a user token, which the caller has verified.
+func (f *Flow) Start(tokenID, name string, now time.Time) (string, error) {
+	text, err := seal(f.Cluster(), purposeSession, session{ID: swarm.Session(now.UnixNano()), Name: name, Rules: []string{tokenID}})
+	return sessionPrefix + text, err
 }
 
-// Visitor validates a session and returns its user. A session becomes invalid once all the trust
-// rules that matched the user at login have been removed.
+// Visitor is a logged-in user.
+type Visitor struct {
+	Name    string          // shown in events
+	Token   swarm.UserToken // determines the user's permissions
+	Until   time.Time       // when the session must be validated again
+	Session swarm.Session
+	Rules   []string // IDs of all tokens that could admit the session
+}
+
+// Visitor validates a session and returns its user. A session becomes invalid once the user logs out, or all the
+// tokens that admitted the user at login have been removed or have expired.
 func (f *Flow) Visitor(text string, now time.Time) (Visitor, error) {
 	sess, err := f.decodeSession(text, now)
 	if err != nil {
 		return Visitor{}, err
 	}
+	until := sess.ID.Began().Add(swarm.SessionAge)
+	if sess.Shown != 0 {
+		until = earlier(now.Add(renewInterval), until)
+	}
 	tokens := f.Tokens()
 	for _, id := range sess.Rules {
 		for _, token := range tokens {
-			if token.ID == id && token.People != nil {
-				return Visitor{Name: sess.Name, Token: token, Until: earlier(now.Add(renewInterval), time.Unix(sess.Began, 0).Add(maxSessionAge))}, nil
+			switch {
+			case token.ID != id || token.Expired(now):
+			case token.Ended(sess.ID):
+				return Visitor{}, reject(errSessionEnded, "you have logged out", "log in again")
+			default:
+				return Visitor{Name: sess.Name, Token: token, Until: until, Session: sess.ID, Rules: sess.Rules}, nil
 			}
 		}
 	}
-	return Visitor{}, reject(errSessionEnded, "the rule that granted you access was removed", "log in again")
+	return Visitor{}, reject(errSessionEnded, "the rule that granted you access was removed or has expired", "log in again")
 }
 
 func earlier(a, b time.Time) time.Time {
@@ -87,21 +102,21 @@ func (f *Flow) decodeSession(text string, now time.Time) (sess session, err erro
 	if unseal(f.Cluster(), purposeSession, sealed, &sess) != nil {
 		return sess, reject(errSessionEnded, "it was not issued for this cluster and its provider", "log in again")
 	}
-	created, renewed := time.Unix(sess.Began, 0), time.Unix(sess.Shown, 0)
-	if now.After(created.Add(maxSessionAge)) || now.After(renewed.Add(idleTimeout)) {
+	idle := sess.Shown != 0 && now.After(time.Unix(sess.Shown, 0).Add(idleTimeout))
+	if idle || now.After(sess.ID.Began().Add(swarm.SessionAge)) {
 		return sess, reject(errSessionEnded, "", "log in again")
 	}
 	return sess, nil
 }
 
-// Renew returns the session with its idle timeout reset. It returns "" if text is not a session or
-// the session has expired.
+// Renew returns the session with its idle timeout reset. It returns "" if text is not a session with
+// such a timeout, or the session has expired.
 func (f *Flow) Renew(text string, now time.Time) string {
 	if !IsSession(text) {
 		return ""
 	}
 	sess, err := f.decodeSession(text, now)
-	if err != nil {
+	if err != nil || sess.Shown == 0 {
 		return ""
 	}
 	sess.Shown = now.Unix()

@@ -1,12 +1,16 @@
 package page
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"strings"
 	"time"
+
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 const (
@@ -14,7 +18,7 @@ const (
 	// host and only over TLS.
 	cookieName = "__Host-gitswarm"
 	// sessionTTL is the lifetime of a session, unless its token expires first.
-	sessionTTL = 12 * time.Hour
+	sessionTTL = swarm.SessionAge
 	// csrfHeader must be set on every state-changing request from the UI. Cross-site forms and
 	// links cannot set it.
 	csrfHeader   = "Gitswarm-Page"
@@ -25,9 +29,7 @@ const (
 // other requests to the API handler. Clients authenticate with a bearer token, with a session
 // cookie, or through the authenticating proxy. The OIDC provider may be nil.
 //
-// The session cookie is HttpOnly. After an OIDC login, it holds the session that the login created.
-// After a token login, it holds the token itself, so it is valid on every manager and expires with
-// the token.
+// The session cookie is HttpOnly. It holds an encrypted session, which every manager accepts, and never a token.
 func ForUsers(api http.Handler, proxy Proxy, provider LoginProvider, onFailure NoteRefusal) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
@@ -35,7 +37,7 @@ func ForUsers(api http.Handler, proxy Proxy, provider LoginProvider, onFailure N
 		case r.URL.Path == "/login" && r.Method == http.MethodPost:
 			login(w, r, api)
 		case r.URL.Path == "/logout" && r.Method == http.MethodPost:
-			serveSameOrigin(w, r, http.HandlerFunc(logout))
+			serveSameOrigin(w, r, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { logout(w, r, api) }))
 		case proxy.User(r) != "":
 			serveSameOrigin(w, r, api)
 		default:
@@ -136,47 +138,55 @@ func login(w http.ResponseWriter, r *http.Request, api http.Handler) {
 		writeProblem(w, http.StatusUnprocessableEntity, "invalid token format", "copy the entire token printed by `gitswarm user add`")
 		return
 	}
-	req := r.Clone(r.Context())
-	req.Method, req.Body, req.ContentLength = http.MethodGet, http.NoBody, 0
-	req.URL.Path, req.URL.RawPath, req.URL.RawQuery = "/v1/version", "", ""
-	req.Header = http.Header{"Authorization": {"Bearer " + body.Token}}
-	lw := &loginWriter{ResponseWriter: w, cookie: sessionCookie(body.Token, int(sessionTTL/time.Second))}
-	api.ServeHTTP(lw, req)
-}
-
-func logout(w http.ResponseWriter, _ *http.Request) {
-	http.SetCookie(w, sessionCookie("", -1))
+	reply := post(api, r, "/v1/sessions", body.Token, nil)
+	var started struct{ Session string }
+	if reply.Code != http.StatusOK || json.Unmarshal(reply.Body.Bytes(), &started) != nil {
+		reply.copyTo(w)
+		return
+	}
+	http.SetCookie(w, sessionCookie(started.Session, int(sessionTTL/time.Second)))
 	w.WriteHeader(http.StatusNoContent)
 }
 
-// loginWriter passes the API's error response through. It replaces a successful response with 204
-// No Content and the session cookie.
-type loginWriter struct {
-	http.ResponseWriter
-	cookie      *http.Cookie
-	wroteHeader bool
-	accepted    bool
+// logout ends the session in the cluster, so that no copy of the cookie works. The browser forgets it in any case.
+func logout(w http.ResponseWriter, r *http.Request, api http.Handler) {
+	http.SetCookie(w, sessionCookie("", -1))
+	if cookie, err := r.Cookie(cookieName); err == nil {
+		body, _ := json.Marshal(map[string]string{"session": cookie.Value}) // strings always encode
+		if reply := post(api, r, "/v1/sessions/end", cookie.Value, body); reply.Code >= http.StatusInternalServerError {
+			reply.copyTo(w)
+			return
+		}
+	}
+	w.WriteHeader(http.StatusNoContent)
 }
 
-func (v *loginWriter) WriteHeader(status int) {
-	v.wroteHeader, v.accepted = true, status == http.StatusOK
-	if v.accepted {
-		http.SetCookie(v.ResponseWriter, v.cookie)
-		v.Header().Del("Content-Length")
-		v.Header().Del("Content-Type")
-		status = http.StatusNoContent
-	}
-	v.ResponseWriter.WriteHeader(status)
+// post calls the API for the client of r.
+func post(api http.Handler, r *http.Request, path, bearer string, body []byte) *reply {
+	req := r.Clone(r.Context())
+	req.Body, req.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
+	req.URL.Path, req.URL.RawPath, req.URL.RawQuery = path, "", ""
+	req.Header = http.Header{"Authorization": {"Bearer " + bearer}, "Content-Type": {"application/json"}}
+	response := &reply{header: http.Header{}, Code: http.StatusOK}
+	api.ServeHTTP(response, req)
+	return response
 }
 
-func (v *loginWriter) Write(data []byte) (int, error) {
-	if !v.wroteHeader {
-		v.WriteHeader(http.StatusOK)
-	}
-	if v.accepted {
-		return len(data), nil
-	}
-	return v.ResponseWriter.Write(data)
+// A reply is a response of the API that has not been sent to the client.
+type reply struct {
+	header http.Header
+	Code   int
+	Body   bytes.Buffer
+}
+
+func (r *reply) Header() http.Header            { return r.header }
+func (r *reply) WriteHeader(status int)         { r.Code = status }
+func (r *reply) Write(data []byte) (int, error) { return r.Body.Write(data) }
+
+func (r *reply) copyTo(w http.ResponseWriter) {
+	maps.Copy(w.Header(), r.header)
+	w.WriteHeader(r.Code)
+	_, _ = r.Body.WriteTo(w) // fails only if the client disconnected
 }
 
 // writeProblem writes an error response in the API's problem+json format.

@@ -68,7 +68,7 @@ func (r *Runner) RevokeLinks(ctx context.Context, source swarm.SourceID, name, b
 
 // OpenPreview returns a short-lived URL that logs a browser in to a preview and then opens page. The
 // caller has checked that the user may see the source.
-func (r *Runner) OpenPreview(ctx context.Context, source swarm.SourceID, name, page string) (string, error) {
+func (r *Runner) OpenPreview(ctx context.Context, source swarm.SourceID, name, page string, login previewauth.Login) (string, error) {
 	preview, err := r.findEnvironment(source, name)
 	if err != nil {
 		return "", err
@@ -88,8 +88,10 @@ func (r *Runner) OpenPreview(ctx context.Context, source swarm.SourceID, name, p
 	if err != nil {
 		return "", err
 	}
-	now := time.Now()
-	ticket := key.Ticket(hostOf(target), now, now.Add(previewauth.SessionTTL))
+	if !r.Store.Speaks(swarm.DefaultsLevel) { // an older manager tells its nodes of no users
+		login = previewauth.Login{Until: login.Until}
+	}
+	ticket := key.Ticket(hostOf(target), time.Now(), login)
 	return previewauth.LoginURL(scheme+"://"+target.Host, ticket, target.RequestURI()), nil
 }
 

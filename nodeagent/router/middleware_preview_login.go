@@ -38,7 +38,7 @@ func (s *previewLogin) admit(x *exchange) *response {
 		return s.basicAuth.onRequest(x)
 	case v.hasHeader, v.isOwnContainer(x.conn):
 		return nil
-	case !v.hasPassword && v.sessionEnd.IsZero():
+	case !v.hasPassword && v.session.Until.IsZero():
 		return v.askForLogin(x)
 	case s.isForged(x):
 		return loginPage(x, http.StatusForbidden, loginText{Title: "Another site sent this request", Text: "Only the preview's own pages can use your login."})

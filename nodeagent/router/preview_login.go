@@ -49,28 +49,29 @@ func (v *previewVisitor) serveLogin(x *exchange) *response {
 		return resp
 	}
 	query, _ := url.ParseQuery(strings.TrimPrefix(x.query, "?")) // an invalid parameter counts as missing
-	end, isNew := v.sessionEnd, true
+	login, isNew := v.session, true
 	switch {
 	case query.Has(previewauth.TokenParameter):
 		var valid bool
-		if end, valid = v.Key.Redeem(query.Get(previewauth.TokenParameter), x.hostName, time.Now()); !valid {
+		if login, valid = v.Key.Redeem(query.Get(previewauth.TokenParameter), x.hostName, time.Now()); !valid || !login.Admitted(v.Access.Users) {
 			return v.refuseToken(x)
 		}
-	case end.IsZero() && (v.hasPassword || v.hasHeader) && len(v.Key) > 0 && !query.Has(checkParameter):
-		end = time.Now().Add(previewauth.SessionTTL)
+	case login.Until.IsZero() && (v.hasPassword || v.hasHeader) && len(v.Key) > 0 && !query.Has(checkParameter):
+		login.Until = time.Now().Add(previewauth.SessionTTL)
 	default:
 		isNew = false
 	}
-	resp := v.continueLogin(x, query, end, isNew)
+	resp := v.continueLogin(x, query, login, isNew)
 	if isNew {
-		resp.Fields.Add("Set-Cookie", x.loginCookie(sessionCookie, v.Key.Session(x.hostName, end), time.Until(end))+"; HttpOnly")
+		resp.Fields.Add("Set-Cookie", x.loginCookie(sessionCookie, v.Key.Session(x.hostName, login), time.Until(login.Until))+"; HttpOnly")
 	}
 	return resp
 }
 
-// continueLogin returns the next step for a client whose session ends at end, which is zero if it has none.
+// continueLogin returns the next step for a client with the given login, which is zero if it has none.
 // A URL with a token always leads to a redirect, so no page can find the token in its address or Referer.
-func (v *previewVisitor) continueLogin(x *exchange, query url.Values, end time.Time, isNew bool) *response {
+func (v *previewVisitor) continueLogin(x *exchange, query url.Values, login previewauth.Login, isNew bool) *response {
+	end := login.Until
 	to, next := query.Get(previewauth.ReturnParameter), url.Values{}
 	if isLocalPath(to) {
 		next.Set(previewauth.ReturnParameter, to)
@@ -88,7 +89,7 @@ func (v *previewVisitor) continueLogin(x *exchange, query url.Values, end time.T
 	case len(via) > 0:
 		next.Set(viaParameter, strings.Join(via[1:], ","))
 		if !end.IsZero() {
-			next.Set(previewauth.TokenParameter, v.Key.Ticket(via[0], time.Now(), end))
+			next.Set(previewauth.TokenParameter, v.Key.Ticket(via[0], time.Now(), login))
 		}
 		return loginRedirect(x.originOf(via[0]) + previewauth.LoginPath + "?" + next.Encode())
 	case isNew:
@@ -135,12 +136,12 @@ func (v *previewVisitor) askForLogin(x *exchange) *response {
 // has done so for the current session and domains.
 func (v *previewVisitor) extendToOtherDomains(x *exchange) *response {
 	hosts := v.otherHosts(x)
-	sum := sha256.Sum256([]byte(v.Key.Session(x.hostName, v.sessionEnd) + " " + strings.Join(hosts, " ")))
+	sum := sha256.Sum256([]byte(v.Key.Session(x.hostName, v.session) + " " + strings.Join(hosts, " ")))
 	done := base64.RawURLEncoding.EncodeToString(sum[:9])
 	if len(hosts) == 0 || slices.Contains(v.domains, done) {
 		return nil
 	}
-	resp := v.scriptPage(x, http.StatusOK, loginTask{Extend: hosts, Done: x.loginCookie(domainsCookie, done, time.Until(v.sessionEnd))})
+	resp := v.scriptPage(x, http.StatusOK, loginTask{Extend: hosts, Done: x.loginCookie(domainsCookie, done, time.Until(v.session.Until))})
 	resp.Fields.Add("Set-Cookie", x.loginCookie(domainsCookie, done, retryDomainsAfter))
 	return resp
 }

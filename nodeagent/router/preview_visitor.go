@@ -37,10 +37,10 @@ type previewVisitor struct {
 	previewSite
 	snap *snapshot
 
-	hasHeader   bool      // passwordHeader is correct
-	hasPassword bool      // so is Authorization, which a browser may have added by itself
-	sessionEnd  time.Time // zero without a valid session
-	domains     []string  // values of domainsCookie
+	hasHeader   bool              // passwordHeader is correct
+	hasPassword bool              // so is Authorization, which a browser may have added by itself
+	session     previewauth.Login // zero without a valid session
+	domains     []string          // values of domainsCookie
 }
 
 // screenPreviewRequest removes the credentials from a request that may be for a preview, and serves the
@@ -81,8 +81,9 @@ func (s *snapshot) identify(x *exchange, site previewSite, cookies map[string][]
 		return correct
 	})
 	for _, value := range cookies[x.cookieName(sessionCookie)] { // a partitioned cookie has the same name
-		if end, ok := site.Key.VerifySession(value, x.hostName, time.Now()); ok && end.After(v.sessionEnd) {
-			v.sessionEnd = end
+		login, ok := site.Key.VerifySession(value, x.hostName, time.Now())
+		if ok && login.Admitted(site.Access.Users) && login.Until.After(v.session.Until) {
+			v.session = login
 		}
 	}
 	return v

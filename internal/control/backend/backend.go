@@ -13,6 +13,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/hostdir"
+	"github.com/gitswarm/gitswarm/internal/previewauth"
 	"github.com/gitswarm/gitswarm/internal/previewenv"
 	"github.com/gitswarm/gitswarm/internal/site/recovery"
 	"github.com/gitswarm/gitswarm/internal/usage"
@@ -164,7 +165,7 @@ type Previews interface {
 	WakePreview(ctx context.Context, stack swarm.StackName, by string) (wasIdle bool, err error)
 	SharePreview(ctx context.Context, source swarm.SourceID, name string, ttl time.Duration) (control.PreviewLinks, error)
 	RevokeLinks(ctx context.Context, source swarm.SourceID, name, by string) error
-	OpenPreview(ctx context.Context, source swarm.SourceID, name, page string) (login string, err error)
+	OpenPreview(ctx context.Context, source swarm.SourceID, name, page string, login previewauth.Login) (url string, err error)
 }
 
 // Machine describes this node's data and restores a cluster from a backup target.

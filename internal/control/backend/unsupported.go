@@ -13,6 +13,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/copies"
 	"github.com/gitswarm/gitswarm/internal/hostdir"
+	"github.com/gitswarm/gitswarm/internal/previewauth"
 	"github.com/gitswarm/gitswarm/internal/previewenv"
 	"github.com/gitswarm/gitswarm/internal/site/recovery"
 	"github.com/gitswarm/gitswarm/internal/usage"
@@ -198,7 +199,7 @@ func (Unsupported) RevokeLinks(context.Context, swarm.SourceID, string, string) 
 	return ErrUnsupported
 }
 
-func (Unsupported) OpenPreview(context.Context, swarm.SourceID, string, string) (string, error) {
+func (Unsupported) OpenPreview(context.Context, swarm.SourceID, string, string, previewauth.Login) (string, error) {
 	return "", ErrUnsupported
 }
 

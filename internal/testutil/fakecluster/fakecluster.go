@@ -236,6 +236,18 @@ func (c manager) PutToken(_ context.Context, token swarm.UserToken, _ string) er
 	return nil
 }
 
+func (c manager) LogOut(_ context.Context, ids []string, session swarm.Session) error {
+	c.update(func(s *state) {
+		s.tokens = slices.Clone(s.tokens)
+		for i, token := range s.tokens {
+			if slices.Contains(ids, token.ID) {
+				s.tokens[i].Logouts = append(slices.Clip(token.Logouts), session)
+			}
+		}
+	})
+	return nil
+}
+
 func (c manager) DropToken(_ context.Context, id, _ string) error {
 	c.update(func(s *state) {
 		s.tokens = slices.DeleteFunc(slices.Clone(s.tokens), func(t swarm.UserToken) bool { return t.ID == id })

@@ -27,8 +27,11 @@ type Caller struct {
 	Source swarm.SourceID `json:"source,omitempty"` // if set, the only source or environment that the caller can access; see Sees
 	Token  string         `json:"token,omitempty"`  // ID of the token that authenticated the caller
 	Until  time.Time      `json:"until,omitzero"`   // for login sessions, when the session must be validated again
-	Socket bool           `json:"-"`                // the request arrived on the local control socket
-	Passed bool           `json:"-"`                // the request was forwarded by another manager
+
+	Session swarm.Session `json:"session,omitempty"` // set if the caller has logged in to the web UI
+
+	Socket bool `json:"-"` // the request arrived on the local control socket
+	Passed bool `json:"-"` // the request was forwarded by another manager
 
 	Scope Scope `json:"-"` // resolves Source if it is an environment; without it, such a caller sees nothing
 }

@@ -22,7 +22,9 @@ func RequirementsFor(operation string) (Requirements, bool) {
 	switch operation {
 	case "document", "authority":
 		return Requirements{Here: true}, true
-	case "version":
+	case "log-out":
+		return Requirements{Role: swarm.UserViewer, Bound: true}, true
+	case "version", "log-in":
 		return Requirements{Role: swarm.UserViewer, Bound: true, Here: true}, true
 	case "machine", "begin", "join", "leave", "unlock", "restore", "rehearse", "restore-from-bucket", "list-bucket-states":
 		return Requirements{Role: swarm.UserAdmin, Here: true, Socket: true}, true

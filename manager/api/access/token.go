@@ -69,7 +69,7 @@ func OfToken(token swarm.UserToken) Caller {
 }
 
 // Recheck revalidates a caller that was authenticated earlier, possibly by another manager. Its
-// token may have been revoked or have expired since.
+// token may have been revoked or have expired since, or its user may have logged out.
 func (c Caller) Recheck(tokens []swarm.UserToken, now time.Time) (Caller, error) {
 	if c.Token == "" {
 		return c, nil
@@ -82,9 +82,9 @@ func (c Caller) Recheck(tokens []swarm.UserToken, now time.Time) (Caller, error)
 		return Caller{}, errExpired
 	}
 	caller := OfToken(token)
-	if token.People != nil {
-		caller.Name, caller.Until = c.Name, c.Until
-		if now.After(c.Until) {
+	if token.People != nil || c.Session != 0 {
+		caller.Name, caller.Until, caller.Session = c.Name, c.Until, c.Session
+		if now.After(c.Until) || token.Ended(c.Session) {
 			return Caller{}, errExpired
 		}
 	}

@@ -9,7 +9,7 @@ import (
 
 // recheckInterval is how often a running request's authorization is rechecked. A request can
 // continue for up to this long after its permission is revoked.
-const recheckInterval = 5 * time.Second
+const recheckInterval = time.Second
 
 // While returns a context that is canceled once the allowed callback returns false. It is meant for
 // long-lived requests such as log streams and exec sessions. The caller must call the returned
