@@ -12,6 +12,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/previewenv"
+	"github.com/gitswarm/gitswarm/internal/separation"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/policy/rulefile"
@@ -38,6 +39,7 @@ type proposal struct {
 
 	// These describe a proposal from files.
 	source   swarm.Source // zero if removals need no approval
+	inferred string       // the environment that the commit names, if the source selects none
 	revision swarm.Revision
 	rules    []*rulefile.Set // custom policy rules
 	deploy   *swarm.DeployRules
@@ -62,6 +64,8 @@ type proposal struct {
 	directories *directoryJobs        // optional; lets a stack wait for its mounted directories while the others go on
 
 	// The checks fill these in, and the problems of the candidates.
+	resolver *separation.Resolver // nil if the cluster has one environment
+
 	moved      bool          // the source's branch or path differs from what was last read
 	keptStacks []keptStack   // taken out of removed, because other stacks need them
 	removals   swarm.Removal // what is removed without approval
@@ -80,7 +84,9 @@ type check func(*renderer, context.Context, *proposal) error
 func checks() []check {
 	return []check{
 		// Resolve and policy.
+		(*renderer).resolveNames,
 		each((*renderer).resolve),
+		each((*renderer).resolvePaths),
 		each((*renderer).checkPolicy),
 		each((*renderer).addImplicitVolumes),
 		each((*renderer).addRepositoryVolumes),
@@ -97,6 +103,7 @@ func checks() []check {
 		(*renderer).guardData,
 		(*renderer).guardMoves,
 		(*renderer).guardRemovals,
+		each((*renderer).askForOverride),
 		// Approval.
 		(*renderer).requireApproval,
 	}
@@ -185,6 +192,9 @@ func (r *renderer) write(ctx context.Context, p *proposal, command store.Command
 	if endsApply(view, command.AcceptStacks) && r.store.Speaks(previewenv.Level) {
 		command.Change = cmp.Or(command.Change, &changelog.Request{})
 		command.Change.EndsApply = true
+	}
+	if err := r.createOwnVolumes(ctx, p); err != nil {
+		return err
 	}
 	_, err := r.store.Propose(ctx, r.store.Recorded(command))
 	return err

@@ -84,7 +84,7 @@ func (c *candidate) holdsOthers() bool {
 }
 
 func endangersData(r swarm.Risk) bool {
-	harmless := []swarm.RiskCode{swarm.RiskFirstDeployment, swarm.RiskNewLocation, swarm.RiskUpgrade, swarm.RiskSameChange}
+	harmless := []swarm.RiskCode{swarm.RiskFirstDeployment, swarm.RiskNewLocation, swarm.RiskUpgrade, swarm.RiskSameChange, swarm.RiskOverrideFile}
 	return !slices.Contains(harmless, r.Code)
 }
 

@@ -229,6 +229,11 @@ func (r *renderer) storedViolations(ctx context.Context, view *store.View, c *ca
 	if c.record.Reread != nil && c.record.Reread.Plan == "" && c.head.Revision == c.record.Accepted.Revision {
 		violations = nil // only this build's rules refuse the stack, and an upgrade changes nothing that runs
 	}
+	shared, err := r.revokedSharing(ctx, view, c)
+	if err != nil {
+		return nil, err
+	}
+	violations = append(violations, shared...)
 	if c.changes && !c.preview && c.head.Revision != revisions.Base(c.record).Revision {
 		custom, err := r.newCustomViolations(ctx, view, c)
 		if err != nil {

@@ -112,7 +112,7 @@ func (r *renderer) guardData(ctx context.Context, p *proposal) (failed error) {
 		}
 		upgrades := r.askForUpgrades(ctx, p.view, c)
 		for _, question := range slices.Backward(cluster.CheckData(change)) {
-			if !concernsUpgrade(question.Risk, upgrades) {
+			if !concernsUpgrade(question.Risk, upgrades) && !p.leavesToOwner(c, question.Risk) {
 				c.ask(question.Alternative, question.Risk)
 			}
 		}

@@ -58,7 +58,6 @@ func (p *applier) apply(ctx context.Context) (applied control.Applied, err error
 	if p.source, err = planSource(p.view, p.req.Source); err != nil {
 		return applied, err
 	}
-	p.keys = p.source.Environment
 	p.source.Environment = cmp.Or(p.req.Environment, p.source.Environment)
 	from, err := p.readDir()
 	if err != nil {

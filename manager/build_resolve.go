@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/manager/internal/builds"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/policy/rulefile"
@@ -89,7 +88,7 @@ func (r *renderer) storeBuildSecrets(ctx context.Context, c *candidate) error {
 			if err != nil {
 				return fmt.Errorf("provide secret %s to the build of service %s: %w", secret.Target, service.Name, err)
 			}
-			if strings.HasPrefix(string(secret.Content), compose.ExternalContent) {
+			if strings.HasPrefix(string(secret.Content), swarm.ExternalContent) {
 				spec.Secrets[j].Name, digest = string(secret.Content), ""
 			}
 			spec.Secrets[j].Content = digest

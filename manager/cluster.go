@@ -62,7 +62,13 @@ func (m *Manager) Configure(ctx context.Context, change control.Change, by strin
 	if err == nil && change.Policies != nil {
 		err = m.watches.RetryWaiting(ctx) // what rules refused may go on
 	}
+	if err == nil && change.EncryptTraffic != nil {
+		err = m.encryptTraffic(ctx, *change.EncryptTraffic, by)
+	}
 	if grant := cmp.Or(change.Grant, change.Revoke); err == nil && grant != nil {
+		if grant.Shares() {
+			return unlockKey, m.reshare(ctx, string(grant.Stack))
+		}
 		if record, _ := m.store.View().Stack(grant.Stack); record.Source != "" {
 			if err = m.watches.Retry(ctx, record.Source); err == nil && change.Grant != nil {
 				m.awaitRegrant(ctx, grant.Stack)

@@ -33,8 +33,7 @@ type commit struct {
 	conflicts  []changelog.Part    // its stacks whose names other sources have
 	cache      *sourceCache        // what to remember once the commit is accepted
 
-	inferred      string // the environment, if the source selects none
-	namesRemovals bool   // all managers can store swarm.Removal.Service
+	namesRemovals bool // all managers can store swarm.Removal.Service
 }
 
 // A candidate is one stack of a commit on its way to being accepted.
@@ -130,7 +129,7 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 		}
 		switch waits := record.Problem != nil && (record.Problem.Kind == swarm.ProblemWaiting || reruled && record.Problem.Kind == swarm.ProblemPolicy); {
 		case touch != touchNo, record.VariablesPending, waits, buildsDone(view, record), record.Applied != nil, compare && a.outdated(record):
-		case record.Inputs.Grants != grantsDigest(view, f.Name), old.lacksSubmodule(record):
+		case record.Inputs.Grants != grantsDigest(view, source.ID, f.Name), old.lacksSubmodule(record):
 		case old != nil && old.was[f.Name] != "" && record.Problem != nil &&
 			(record.Problem.Kind == swarm.ProblemLoad || record.Problem.Kind == swarm.ProblemPolicy): // a rename depends on its former stack
 		case old == nil && settled(record) && !a.regranted:
@@ -153,14 +152,14 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 	if err := a.findFormerNames(ctx, view, c.candidates, c.cache, true); err != nil {
 		return nil, err
 	}
-	if err := a.render(ctx, a.decryptingTree(ctx, source.Environment, from.Tree), c.candidates); err != nil {
+	if err := a.render(ctx, a.decryptingTree(ctx, keyringOf(view, source.ID, c.inferred), from.Tree), c.candidates); err != nil {
 		return nil, err
 	}
 	for _, candidate := range c.candidates {
 		if err := progress.noteInputs(candidate); err != nil {
 			return nil, err
 		}
-		candidate.inputs.Grants = grantsDigest(view, candidate.found.Name)
+		candidate.inputs.Grants = grantsDigest(view, source.ID, candidate.found.Name)
 		if candidate.touch == touchNo && !candidate.record.VariablesPending && candidate.record.Problem == nil {
 			candidate.pins = slices.Insert(candidate.pins, 0, candidate.accepted) // it is compared with what was accepted
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/separation"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -35,7 +36,7 @@ func (a *accepter) declare(ctx context.Context, source swarm.Source, from *gitsy
 	a.allocating.Lock()
 	defer a.allocating.Unlock()
 
-	declarations, err := a.declarations(ctx, a.store.View(), source.ID, wanted)
+	declarations, err := a.declarations(ctx, a.store.View(), source.ID, c.inferred, wanted)
 	for _, d := range declarations {
 		switch {
 		case d.Refused != "":
@@ -50,8 +51,9 @@ func (a *accepter) declare(ctx context.Context, source swarm.Source, from *gitsy
 }
 
 // declarations compares what a source declares with what there is.
-func (r *renderer) declarations(ctx context.Context, view *store.View, source swarm.SourceID, wanted []gitsync.Declared) (changes []declaration, err error) {
+func (r *renderer) declarations(ctx context.Context, view *store.View, source swarm.SourceID, inferred string, wanted []gitsync.Declared) (changes []declaration, err error) {
 	there, attached := view.Networks(), r.networkUsers(ctx, view)
+	wanted = ownNetworks(view, source, inferred, wanted)
 	for _, want := range wanted {
 		d, err := r.declaration(view, there, source, want.Network, attached)
 		if err != nil {
@@ -78,6 +80,20 @@ func (r *renderer) declarations(ctx context.Context, view *store.View, source sw
 		changes = append(changes, leave(network, users))
 	}
 	return changes, nil
+}
+
+// ownNetworks returns the declared networks as a source's environment has them. Only the home gets their addresses,
+// because subnets cannot overlap.
+func ownNetworks(view *store.View, source swarm.SourceID, inferred string, declared []gitsync.Declared) []gitsync.Declared {
+	scope, confined := scopeOf(view, source, inferred)
+	declared = slices.Clone(declared)
+	for i, d := range declared {
+		if name := (separation.Resolver{Scope: scope, Grants: view.Grants()}).Name(swarm.ShareNetwork, d.Name); confined && name != d.Name {
+			n := &declared[i].Network
+			n.Name, n.Subnet, n.Range, n.Gateway, n.Reserved, n.IPv6 = name, "", "", "", nil, swarm.IPv6{Enabled: n.IPv6.Enabled}
+		}
+	}
+	return declared
 }
 
 // leave removes a network that is declared no more: now, or once nothing uses it.

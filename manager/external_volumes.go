@@ -36,6 +36,11 @@ func (r *renderer) resolveExternalVolume(ctx context.Context, view *store.View, 
 			return
 		}
 	}
+	if id := swarm.NewExternalVolumeID(volume.Name); external.ID == "" && others == "" {
+		if _, copies := placement.OriginalVolume(view, id); copies {
+			external.ID = id // see createOwnVolumes
+		}
+	}
 	if external.ID != "" {
 		for j := range c.stack.Services {
 			resolveMounts(c.stack.Services[j].Task.Mounts, volume.Name, external)
@@ -53,7 +58,7 @@ func (r *renderer) resolveExternalVolume(ctx context.Context, view *store.View, 
 	user := slices.IndexFunc(c.stack.Services, func(s swarm.Service) bool {
 		return slices.ContainsFunc(s.Task.Mounts, func(m swarm.Mount) bool { return m.Kind == swarm.MountVolume && m.Source == volume.Name })
 	})
-	if user < 0 || strings.Contains(volume.Name, "/") {
+	if user < 0 || strings.Contains(volume.Name, "/") && !strings.Contains(volume.Name, "@") {
 		return
 	}
 
@@ -80,7 +85,29 @@ func (c *candidate) hasOwnVolume(view *store.View, name string) bool {
 	return c.before != nil && slices.ContainsFunc(c.before.Volumes, named) || hasData(view, id)
 }
 
+// createOwnVolumes gives an environment its own, empty version of each of the home's external volumes that its
+// stacks are about to mount. It is on the original's node, which satisfies the same placement constraints.
+func (r *renderer) createOwnVolumes(ctx context.Context, p *proposal) error {
+	for _, c := range p.candidates {
+		for i := 0; c.proceeds() && i < len(c.stack.Volumes); i++ {
+			view, id := r.store.View(), swarm.VolumeID(c.stack.Volumes[i].Name)
+			if original, copies := placement.OriginalVolume(view, id); copies && len(view.CopiesOf(id)) == 0 {
+				own := swarm.KeptVolume{ID: id, Node: original.Node, Asked: true, Created: r.store.Now()}
+				if err := r.propose(ctx, store.Command{PutVolume: &own}); err != nil {
+					return fmt.Errorf("create volume %s: %w", id.Shown(), err)
+				}
+			}
+		}
+	}
+	return nil
+}
+
 func missingExternal(view *store.View, name string) string {
+	if plain, environment := swarm.SplitEnvironment(strings.Replace(name, "/", "_", 1)); environment != "" {
+		grant := swarm.Grant{Stack: swarm.StackName(environment), Rule: swarm.ShareVolume, Value: plain}
+		return fmt.Sprintf("environment %[1]s has no external volume %[2]s; create it with `gitswarm volume create %[2]s --env %[1]s`, "+
+			"or have an admin run `%[3]s`", environment, plain, grant.Command())
+	}
 	var known []string
 	for _, v := range view.Volumes() {
 		if v.Current() || v.Mount != nil {

@@ -3,23 +3,25 @@ package manager
 import (
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/separation"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/policy"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// grantsDigest identifies a stack's grants in the cluster's settings; it is empty if there are none.
-// It is stored with the stack's inputs, so that a new leader also notices a change.
-func grantsDigest(view *store.View, stack swarm.StackName) swarm.Digest {
+// grantsDigest identifies the grants of a stack and of its environment in the cluster's settings; it is empty if
+// there are none. It is stored with the stack's inputs, so that a new leader also notices a change.
+func grantsDigest(view *store.View, source swarm.SourceID, stack swarm.StackName) swarm.Digest {
 	cluster, _ := view.Cluster()
 	var text []byte
 	for _, g := range cluster.Settings.Grants {
-		if g.Grant.Stack == stack {
+		if shares := g.Grant.Shares(); !shares && g.Grant.Stack == stack || shares && string(g.Grant.Stack) == view.ScopeOf(source).Name {
 			text = fmt.Appendln(text, g.Grant.Arguments())
 		}
 	}
@@ -39,8 +41,27 @@ func (m *Manager) awaitRegrant(ctx context.Context, name swarm.StackName) {
 	_ = m.awaitView(ctx, func(view *store.View) bool { // the grant is stored either way
 		record, _ := view.Stack(name)
 		refused := record.Problem != nil && record.Problem.Kind == swarm.ProblemPolicy && record.Applied == nil
-		return !refused || record.Inputs.Grants == grantsDigest(view, name)
+		return !refused || record.Inputs.Grants == grantsDigest(view, record.Source, name)
 	})
+}
+
+// reshare has an environment's stacks rendered with its changed grants, and gives them a moment for that.
+func (m *Manager) reshare(ctx context.Context, environment string) (err error) {
+	var sources []swarm.SourceID
+	for _, source := range m.store.View().Sources() {
+		if m.store.View().ScopeOf(source.ID).Name == environment {
+			sources, err = append(sources, source.ID), errors.Join(err, m.watches.Retry(ctx, source.ID))
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, regrantPatience)
+	defer cancel()
+	_ = m.awaitView(ctx, func(view *store.View) bool { // the grant is stored either way
+		return !slices.ContainsFunc(view.Stacks(), func(r swarm.StackRecord) bool {
+			follows := slices.Contains(sources, r.Source) && r.Applied == nil && r.Preview == nil && !r.Removing
+			return follows && r.Inputs.Grants != grantsDigest(view, r.Source, r.Name)
+		})
+	})
+	return err
 }
 
 // regranted reports whether an admin has changed the stack's grants since it was last checked.
@@ -54,9 +75,13 @@ func (c *candidate) applyDockerGrants(grants []swarm.Grant) {
 	}
 }
 
-// acceptsRegrant reports whether changed grants have an effect that needs no commit: a service gets
-// another socket, the warning about its scope comes or goes, or failed content becomes different.
+// acceptsRegrant reports whether changed grants have an effect that needs no commit: a name means another resource,
+// a service gets another socket, the warning about its scope comes or goes, or failed content becomes different.
 func (c *candidate) acceptsRegrant() bool {
+	if c.regranted() && c.record.Applied == nil && c.record.Inputs.Build == c.inputs.Build && c.record.Problem == nil &&
+		(c.stack == nil || separation.Rebinds(c.accepted, c.stack)) {
+		return true
+	}
 	if !c.regranted() || c.stack == nil || c.problem != nil || c.record.Applied != nil {
 		return false
 	}

@@ -128,7 +128,7 @@ func (u updateSources) Edit(
 	ctx context.Context, source swarm.Source, commit *gitsync.Commit, stack swarm.StackName, changes []swarm.ImageChange,
 ) (imageupdate.Edit, error) {
 	editor := imageedit.Editor{
-		Files: commit.Tree, Tree: u.m.decryptingTree(ctx, source.Environment, commit.Tree),
+		Files: commit.Tree, Tree: u.m.decryptingTree(ctx, keyringOf(u.m.store.View(), source.ID, ""), commit.Tree),
 		Search: search(u.m.store.View(), source), Limits: u.m.config.Limits,
 	}
 	editor.Search.Environment = source.EnvironmentName()

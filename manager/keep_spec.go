@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/internal/util/codec"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -67,7 +66,7 @@ func keepRestartPolicy(service *swarm.Service, before []*swarm.Stack) {
 // secret is rotated.
 func externalRenamed(files, prev []swarm.File) bool {
 	for i, file := range files {
-		if file.Name != prev[i].Name && (strings.HasPrefix(file.Name, compose.ExternalContent) || strings.HasPrefix(prev[i].Name, compose.ExternalContent)) {
+		if file.Name != prev[i].Name && (strings.HasPrefix(file.Name, swarm.ExternalContent) || strings.HasPrefix(prev[i].Name, swarm.ExternalContent)) {
 			return true
 		}
 	}

@@ -107,6 +107,9 @@ func (a *accepter) accept(ctx context.Context, answer gitsync.Report) error {
 	if err != nil {
 		return a.recordProblem(ctx, source, err.Error())
 	}
+	if source, err = a.separate(ctx, source, found.Environment); err != nil { // once for each name of its environment
+		return fmt.Errorf("separate the environment of %s: %w", source.ID, err)
+	}
 	before := a.store.View()
 	running, err := a.updateRunning(ctx, before, source, found.Stacks) // new variables, for stacks that run an earlier commit
 	if err != nil {

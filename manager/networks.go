@@ -10,6 +10,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/util/prose"
 	"github.com/gitswarm/gitswarm/manager/allocator"
+	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -43,7 +44,17 @@ func (s *clusterState) sharedNetwork(view *store.View, there []swarm.AllocatedNe
 	}
 	given, err := allocator.Network(swarm.NetworkID(want.Name), want, there, s.placer.Pool(view))
 	given.Shared = &swarm.SharedNetwork{Source: source, Attachable: want.Attachable, Labels: want.Labels}
-	return given, err
+	return s.placer.WithEncryption(view, given, want), err
+}
+
+// encryptTraffic sets whether networks are encrypted by default, and changes those that exist.
+func (m *Manager) encryptTraffic(ctx context.Context, on bool, by string) error {
+	m.allocating.Lock()
+	defer m.allocating.Unlock()
+	if err := placement.EncryptionWorks(m.store.View()); on && err != nil {
+		return failure.Conflict("no network was encrypted: "+err.Error(), "")
+	}
+	return m.propose(ctx, store.Command{By: by, EncryptNetworks: &on})
 }
 
 // RemoveNetwork removes a network of the cluster that nothing uses.

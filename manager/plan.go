@@ -38,8 +38,7 @@ type planner struct {
 	request  control.PlanRequest
 	view     *store.View
 	source   swarm.Source
-	keys     string // the environment whose keys open encrypted files: the source's own, whatever the request says
-	dryRun   bool   // false for an apply
+	dryRun   bool // false for an apply
 
 	siblings siblings     // none for an apply
 	standing []*candidate // stacks that keep waiting for their pending plan
@@ -57,7 +56,6 @@ func (p *planner) plan(ctx context.Context) (result control.PlanResult, err erro
 	if result.Revision = commit.Revision; result.Merge != nil && result.Merge.Known {
 		return result, nil
 	}
-	p.keys = p.source.Environment
 	p.source.Environment = cmp.Or(p.request.Environment, p.source.Environment)
 	discovered, err := gitsync.Discover(commit.Tree, search(p.view, p.source))
 	if err != nil {
@@ -90,7 +88,6 @@ func (p *planner) plan(ctx context.Context) (result control.PlanResult, err erro
 	}
 	for _, c := range change.candidates {
 		c.addFindings(policy.AsWarnings(c.future, c.problem))
-		c.addFindings(p.ambiguousNames(ctx, c))
 		result.Stacks = append(result.Stacks, p.stack(ctx, c, declared))
 	}
 	result.Stacks = append(result.Stacks, p.removals(ctx, discovered, change)...)
@@ -212,7 +209,7 @@ func (p *planner) candidates(ctx context.Context, commit *gitsync.Commit, found 
 		c.planned, c.unmerged, c.fork = p.dryRun, p.dryRun && p.request.Ref+p.request.Dir != "", p.request.Foreign
 		candidates = append(candidates, c)
 	}
-	tree := p.decryptingTree(ctx, p.keys, commit.Tree)
+	tree := p.decryptingTree(ctx, keyringOf(p.view, p.source.ID, ""), commit.Tree)
 	if p.request.Foreign {
 		tree = pullrequests.UntrustedTree{Tree: commitfiles.Of(commit.Tree)}
 	}
@@ -237,7 +234,7 @@ func (p *planner) networks(ctx context.Context, from *gitsync.Commit, result *co
 	if err != nil {
 		return nil, err
 	}
-	declarations, err := p.declarations(ctx, p.view, p.source.ID, wanted)
+	declarations, err := p.declarations(ctx, p.view, p.source.ID, "", wanted)
 	for _, d := range declarations {
 		result.Networks = append(result.Networks, d.NetworkPlan)
 		if d.put != nil {

@@ -6,6 +6,7 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/internal/previewenv"
+	"github.com/gitswarm/gitswarm/internal/util/envfile"
 	"github.com/gitswarm/gitswarm/manager/commitfiles"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/previews"
@@ -43,18 +44,29 @@ func (r *renderer) Render(ctx context.Context, req pullrequests.Rendering) (stor
 		return store.AcceptStack{}, err
 	}
 	project.PreviewOverrides = req.Overrides
+	if project.Stored == nil && len(req.Variables) > 0 {
+		project.Stored = map[string]compose.StoredVariable{}
+	}
+	for name, value := range req.Variables {
+		project.Stored[name] = compose.StoredVariable{Value: value, Public: !envfile.Sensitive(name, value)}
+	}
 	tree, projects := req.Tree(commitfiles.Of(req.From.Tree)), []compose.Project{project}
 	if c.problem == nil {
 		c.noteLoaded(r.loader.LoadAll(ctx, tree, projects)[0])
 	}
 	if req.Inspect != nil {
-		if c.offerShared(req.Shared); c.stack != nil { // before any stack of the preview draws a value
+		c.offerShared(req.Shared) // before any stack of the preview draws a value
+	} else if err := r.completeGenerated(ctx, tree, []*candidate{c}, projects, req.Shared); err != nil {
+		return store.AcceptStack{}, err
+	}
+	if err := r.resolvePreviewNetworks(ctx, view, c); err != nil {
+		return store.AcceptStack{}, err
+	}
+	if req.Inspect != nil {
+		if c.stack != nil {
 			req.Inspect(c.loaded)
 		}
 		return store.AcceptStack{}, nil
-	}
-	if err := r.completeGenerated(ctx, tree, []*candidate{c}, projects, req.Shared); err != nil {
-		return store.AcceptStack{}, err
 	}
 	if c.stack != nil {
 		verdict, err := r.rules.Judge(*c.stack, nil, c.place)

@@ -165,6 +165,9 @@ func (r *renderer) storeContent(ctx context.Context, p *proposal, c *candidate) 
 	if r.storeDirectories(ctx, p, c); c.stack == nil {
 		return
 	}
+	for i := 0; !r.store.Speaks(swarm.DefaultsLevel) && i < len(c.stack.Networks); i++ {
+		c.stack.Networks[i].Plaintext = false // nothing is encrypted by default yet
+	}
 	for _, service := range reconciler.Ordered(c.stack) {
 		if err := r.storeService(ctx, c, service); err != nil {
 			c.refuse(swarm.ProblemWaiting, err.Error())
@@ -187,7 +190,7 @@ func (r *renderer) storeService(ctx context.Context, c *candidate, service *swar
 		}
 		digest, err := r.storeFile(ctx, c, *file)
 		if err != nil {
-			return fmt.Errorf("provide %s %s to service %s: %w", file.Kind, strings.TrimPrefix(file.Name, compose.ExternalContent), service.Name, err)
+			return fmt.Errorf("provide %s %s to service %s: %w", file.Kind, strings.TrimPrefix(file.Name, swarm.ExternalContent), service.Name, err)
 		}
 		file.Content = digest
 	}

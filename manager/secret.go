@@ -23,9 +23,9 @@ var _ compose.Opener = sopsTree{}
 // Secrets decrypts repository files that are encrypted for the cluster, and resolves external
 // secrets.
 type Secrets interface {
-	// Open decrypts a file with the keys available to the environment. If the file's author can fix
-	// the problem, the error is a *gitsync.Unusable.
-	Open(ctx context.Context, environment, name string, data []byte) ([]byte, error)
+	// Open decrypts a file. If the file's author can fix the problem, the error is a *gitsync.Unusable.
+	Open(ctx context.Context, keys secrets.Keyring, name string, data []byte) ([]byte, error)
+	NeedsClusterKey(source swarm.Source, paths []string) bool
 	Tidy(ctx context.Context) error
 
 	// External returns the content digest of an external secret or config.
@@ -33,18 +33,28 @@ type Secrets interface {
 	RefreshSecrets(ctx context.Context, by string) (changed []string, err error)
 }
 
-// decryptingTree wraps a commit's tree for the Compose loader so that encrypted files are decrypted
-// with the environment's keys.
-func (r *renderer) decryptingTree(ctx context.Context, environment string, tree *gitsync.Tree) compose.Tree {
-	return r.decrypting(ctx, environment, commitfiles.Of(tree))
+// keyringOf returns the keys that a source may use. See scopeOf for inferred.
+func keyringOf(view *store.View, id swarm.SourceID, inferred string) secrets.Keyring {
+	source, _ := view.Source(id)
+	keys := secrets.Keyring{Environment: source.Environment}
+	if scope, confined := scopeOf(view, id, inferred); confined && !hasClusterKey(view, scope) {
+		keys.ConfinedTo = scope.Name
+	}
+	return keys
 }
 
-func (r *renderer) decrypting(ctx context.Context, environment string, tree compose.Tree) compose.Tree {
+// decryptingTree wraps a commit's tree for the Compose loader so that encrypted files are decrypted
+// with the environment's keys.
+func (r *renderer) decryptingTree(ctx context.Context, keys secrets.Keyring, tree *gitsync.Tree) compose.Tree {
+	return r.decrypting(ctx, keys, commitfiles.Of(tree))
+}
+
+func (r *renderer) decrypting(ctx context.Context, keys secrets.Keyring, tree compose.Tree) compose.Tree {
 	return sopsTree{tree, func(name string, data []byte) ([]byte, error) {
 		if r.config.Secrets == nil {
 			return nil, &gitsync.Unusable{Text: "is encrypted, but this manager has no decryption keys"}
 		}
-		return r.config.Secrets.Open(ctx, environment, name, data)
+		return r.config.Secrets.Open(ctx, keys, name, data)
 	}}
 }
 
@@ -133,7 +143,7 @@ func (c *candidate) redactPlan(plan *control.StackPlan) {
 
 // storeFile stores the content of one of a service's files and returns its digest.
 func (r *renderer) storeFile(ctx context.Context, c *candidate, file swarm.File) (swarm.Digest, error) {
-	if name, external := strings.CutPrefix(string(file.Content), compose.ExternalContent); external {
+	if name, external := strings.CutPrefix(string(file.Content), swarm.ExternalContent); external {
 		return r.external(ctx, file.Kind, name)
 	}
 	data, loaded := c.loaded.Contents[string(file.Content)]

@@ -197,7 +197,7 @@ func (r *renderer) renderEarlier(
 		p.rules, err = r.customRules(view, repository)
 	}
 	if err == nil {
-		err = r.render(ctx, r.decryptingTree(ctx, source.Environment, from.Tree), p.candidates)
+		err = r.render(ctx, r.decryptingTree(ctx, keyringOf(r.store.View(), source.ID, ""), from.Tree), p.candidates)
 	}
 	if err == nil {
 		err = r.judge(ctx, p)

@@ -226,7 +226,7 @@ func (p *applier) describe(ctx context.Context, from *gitsync.Commit, found gits
 		return develop.Outline{}, err
 	}
 	c.workTree = p.workTree
-	err = p.render(ctx, p.decrypting(ctx, p.keys, compose.FromDir(p.workTree.Root)), []*candidate{c})
+	err = p.render(ctx, p.decrypting(ctx, keyringOf(p.view, "", ""), compose.FromDir(p.workTree.Root)), []*candidate{c})
 	return c.loaded.Outline, errors.Join(err, (&proposal{candidates: []*candidate{c}}).rejected("nothing was applied"))
 }
 

@@ -22,6 +22,7 @@ func Remedy(grant swarm.Grant) string {
 // CheckGrant rejects a grant that can never match.
 func CheckGrant(grant swarm.Grant) error {
 	rules := []string{DockerAPI, hostName, swarm.GrantKVRead, swarm.GrantKVWrite, maskedData, unmaskedData}
+	rules = append(rules, swarm.SharingRules()...)
 	for _, rule := range Builtin() {
 		rules = append(rules, rule.Name)
 	}
@@ -31,6 +32,11 @@ func CheckGrant(grant swarm.Grant) error {
 		return fmt.Errorf("rule %q is unknown: use one of %s", grant.Rule, strings.Join(slices.Compact(rules), ", "))
 	case !isStackName(string(grant.Stack)):
 		return fmt.Errorf("invalid stack name %q: names are lower case, and wildcards are not supported; add one grant per stack", grant.Stack)
+	case grant.Shares() && grant.Service != "":
+		return fmt.Errorf("%s applies to a whole environment: name it without a service", grant.Rule)
+	case grant.Shares() && (grant.Value == "") != (grant.Rule == swarm.ShareKey):
+		return fmt.Errorf("%s takes no value, and the other shared rules need the name of what to share, for example `gitswarm policy grant %s %s proxy`",
+			swarm.ShareKey, grant.Stack, swarm.ShareNetwork)
 	case (grant.Rule == swarm.GrantKVRead || grant.Rule == swarm.GrantKVWrite) && !isStackName(grant.Value):
 		return fmt.Errorf("%s needs the name of the stack whose keys to share, for example `gitswarm policy grant %s %[1]s config`", grant.Rule, grant.Stack)
 	case (grant.Rule == maskedData || grant.Rule == unmaskedData) && !isStackName(grant.Value):

@@ -122,6 +122,9 @@ type Change struct {
 	Heartbeat        *time.Duration
 	ConduitPort      *uint16
 	RollbackOnErrors *bool
+	EncryptTraffic   *bool // also changes the networks that exist
+	AllowOutbound    *bool // in a rehearsal
+	PinHome          bool  // see swarm.Home
 	Builds           BuildChange
 	KV               KVChange
 	API              APIChange

@@ -8,7 +8,7 @@ import (
 
 // NetworkRequest asks for a network that stacks share.
 type NetworkRequest struct {
-	Name       string              `json:"name" minLength:"1" maxLength:"63" doc:"name that stacks refer to under networks: with external: true"`
+	Name       string              `json:"name" minLength:"1" maxLength:"127" doc:"name that stacks refer to under networks: with external: true, or NAME@ENVIRONMENT"`
 	Subnet     string              `json:"subnet,omitempty" maxLength:"64" doc:"CIDR; defaults to a free subnet from the cluster's address pool"`
 	IPRange    string              `json:"ipRange,omitempty" maxLength:"64" doc:"CIDR within the subnet from which container addresses are allocated"`
 	Gateway    string              `json:"gateway,omitempty" maxLength:"64"`
@@ -45,7 +45,7 @@ type RegistryRequest struct {
 
 // SecretRequest sets the content of an external secret or config.
 type SecretRequest struct {
-	Name    string `json:"name" minLength:"1" maxLength:"255" pattern:"^[a-zA-Z0-9][a-zA-Z0-9._-]*$"`
+	Name    string `json:"name" minLength:"1" maxLength:"255" pattern:"^[a-zA-Z0-9][a-zA-Z0-9._-]*(@[a-zA-Z0-9_-]+)?$" doc:"NAME or NAME@ENVIRONMENT"`
 	Kind    string `json:"kind,omitempty" enum:"secret,config" doc:"defaults to secret"`
 	Content []byte `json:"content,omitempty" doc:"base64-encoded and non-empty; never returned"`
 }

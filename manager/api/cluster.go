@@ -37,6 +37,8 @@ type (
 		Heartbeat        string  `json:"heartbeat,omitempty" maxLength:"32" doc:"duration, such as 800ms"`
 		WireGuardPort    *uint16 `json:"wireguardPort,omitempty" minimum:"1" maximum:"65534" doc:"UDP port for encrypted networks; the next port is also used"`
 		RollbackOnErrors *bool   `json:"rollbackOnErrors,omitempty" doc:"judge rollouts by their HTTP error rate"`
+		EncryptTraffic   *bool   `json:"encryptTraffic,omitempty" doc:"encrypt the networks that do not decide for themselves, including those that exist"`
+		AllowOutbound    *bool   `json:"allowOutbound,omitempty" doc:"let the containers of a rehearsal connect to other hosts"`
 		TraefikLabels    *bool   `json:"traefikLabels,omitempty" doc:"create routes from Traefik labels"`
 		Force            bool    `json:"force,omitempty" doc:"enable Traefik labels even if other Traefik behavior is lost, including access protection"`
 		ACMEURL          *string `json:"acmeUrl,omitempty" maxLength:"2048" doc:"ACME directory of the CA that issues TLS certificates; off to use the cluster's own CA; empty for Let's Encrypt"`
@@ -99,7 +101,7 @@ func (s *Server) getCluster(context.Context, *none) (*body[Cluster], error) {
 		ID: cluster.ID, Epoch: string(cluster.Epoch), Autolock: cluster.UnlockKey != nil, CertExpiry: settings.CertExpiry.String(),
 		TaskHistory: settings.TaskHistory, SnapshotInterval: settings.SnapshotInterval, Heartbeat: settings.Heartbeat.String(),
 		AddressPool: settings.AddressPool, DataPort: settings.DataPort, WireGuardPort: settings.ConduitPort, Pins: Pins(cluster.Authority.Trust),
-		RollbackOnErrors: settings.RollbackOnErrors,
+		RollbackOnErrors: settings.RollbackOnErrors, Plaintext: settings.Plaintext,
 		HistoryRetention: cmp.Or(settings.HistoryRetention, changelog.DefaultRetention).String(),
 		TraefikLabels:    settings.TraefikLabels, ACMEURL: settings.Certificates.Directory, ACMEEmail: settings.Certificates.Email,
 		ACMEByDNS: settings.Certificates.DNS, LoadBalancers: settings.Balancers, HTTPNodes: settings.HTTPNodes, Policies: settings.Policies, ProviderSettings: login.Shown(settings.Login),
@@ -172,8 +174,8 @@ func (s *Server) configure(ctx context.Context, in *struct{ Body configureBody }
 		}
 	}
 	change := Change{CommitSigners: r.CommitSigners, Policies: r.Policies, HTTPNodes: r.HTTPNodes, Autolock: r.Autolock, TaskHistory: r.TaskHistory, SnapshotInterval: r.SnapshotInterval, ConduitPort: r.WireGuardPort,
-		RollbackOnErrors: r.RollbackOnErrors,
-		TraefikLabels:    r.TraefikLabels, Certificates: CertificateChange{Authority: r.ACMEURL, Email: r.ACMEEmail, Roots: r.ACMERoots, ByDNS: r.ACMEByDNS}}
+		RollbackOnErrors: r.RollbackOnErrors, EncryptTraffic: r.EncryptTraffic, AllowOutbound: r.AllowOutbound,
+		TraefikLabels: r.TraefikLabels, Certificates: CertificateChange{Authority: r.ACMEURL, Email: r.ACMEEmail, Roots: r.ACMERoots, ByDNS: r.ACMEByDNS}}
 	change.Certificates.EABKeyID, change.Certificates.EABHMACKey = r.ACMEEABKeyID, r.ACMEEABHMACKey
 	change.FloatingIP, change.FloatingIPNodes, change.FloatingIPQuorum = r.FloatingIP, r.FloatingIPNodes, r.FloatingIPQuorum
 	if change.Balancers, err = parseCIDRs("load balancer", r.LoadBalancers); err != nil {

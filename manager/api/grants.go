@@ -13,7 +13,7 @@ import (
 )
 
 type grantBody struct {
-	Stack   string `json:"stack" maxLength:"255"`
+	Stack   string `json:"stack" maxLength:"255" doc:"the environment, for the rules that begin with shared-"`
 	Service string `json:"service,omitempty" maxLength:"255" doc:"defaults to all services of the stack"`
 	Rule    string `json:"rule" maxLength:"64"`
 	Value   string `json:"value,omitempty" maxLength:"1024" doc:"path, capability or domain, which defaults to any; the stack for kv-read and kv-write; or the receiver for masked-data and unmasked-data"`
@@ -63,6 +63,8 @@ func (s *Server) addGrant(ctx context.Context, in *struct{ Body grantBody }) (*b
 	}
 	done := Done{Text: "granted " + grant.Arguments(), Stacks: []string{in.Body.Stack}}
 	switch record, known := s.View().Stack(grant.Stack); {
+	case grant.Shares():
+		done.Stacks = s.stacksIn(string(grant.Stack))
 	case !known:
 		done.Warnings = []string{fmt.Sprintf("there is no stack %s yet; the grant applies to the first stack with that name", grant.Stack)}
 	case isKVGrant(grant), isDataGrant(grant): // it applies without a deployment
@@ -78,6 +80,9 @@ func (s *Server) revokeGrant(ctx context.Context, in *struct{ Body grantBody }) 
 		return nil, err
 	}
 	done := Done{Text: "revoked " + grant.Arguments() + "; running containers are not stopped", Stacks: []string{in.Body.Stack}}
+	if grant.Shares() {
+		done = Done{Text: "revoked " + grant.Arguments() + "; the stacks that used it are deployed with their own", Stacks: s.stacksIn(string(grant.Stack))}
+	}
 	if isDataGrant(grant) {
 		done.Text = "revoked " + grant.Arguments() + "; data that was already copied stays where it is"
 	}

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -33,7 +34,7 @@ func (s *Server) listNetworks(ctx context.Context, _ *none) (*body[[]Network], e
 
 func (s *Server) getNetwork(ctx context.Context, in *oneNetwork) (*body[Network], error) {
 	shot := s.snapshot(ctx)
-	network, err := findNetwork(shot.Networks, in.Network)
+	network, err := findNetwork(shot.Networks, s.ownName(in.Network))
 	if err != nil {
 		return nil, err
 	}
@@ -64,12 +65,15 @@ func (s *Server) createNetwork(ctx context.Context, in *struct{ Body NetworkRequ
 	if six := r.IPv6; six != nil {
 		network.IPv6 = swarm.IPv6{Enabled: true, Subnet: six.Subnet, Range: six.IPRange, Gateway: six.Gateway}
 	}
-	if err := swarm.CheckNetworkName(r.Name); err != nil {
+	plain, _ := swarm.SplitEnvironment(r.Name)
+	err := cmp.Or(swarm.CheckNetworkName(plain), network.Check())
+	if err != nil {
 		return nil, Invalid(err.Error(), "")
 	}
-	if err := network.Check(); err != nil {
-		return nil, Invalid(err.Error(), "")
+	if r.Name, err = s.nameToChange(ctx, swarm.ShareNetwork, r.Name); err != nil {
+		return nil, err
 	}
+	network.Name = r.Name
 	for name, value := range r.Labels {
 		if name == "" || len(name) > maxLabel || len(value) > maxLabel {
 			return nil, Invalid(fmt.Sprintf("invalid label %.80q", name), fmt.Sprintf("use NAME=VALUE, each at most %d bytes", maxLabel))
@@ -82,7 +86,7 @@ func (s *Server) createNetwork(ctx context.Context, in *struct{ Body NetworkRequ
 }
 
 func (s *Server) removeNetwork(ctx context.Context, in *oneNetwork) (*body[Done], error) {
-	network, err := findNetwork(s.View().Networks(), in.Network)
+	network, err := findNetwork(s.View().Networks(), s.ownName(in.Network))
 	if err != nil {
 		return nil, err
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/gitswarm/gitswarm/internal/separation"
 	"github.com/gitswarm/gitswarm/manager/api/access"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -55,7 +56,11 @@ func (s *Server) setSecret(ctx context.Context, in *struct{ Body SecretRequest }
 	if len(in.Body.Content) == 0 {
 		return nil, Invalid("the "+string(kind)+" is empty", "pass it on standard input: gitswarm secret set "+in.Body.Name+" < FILE")
 	}
-	if err := s.Secrets.SetSecret(ctx, kind, in.Body.Name, in.Body.Content, access.By(ctx)); err != nil {
+	name, err := s.nameToChange(ctx, separation.FileRule(kind), in.Body.Name)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.Secrets.SetSecret(ctx, kind, name, in.Body.Content, access.By(ctx)); err != nil {
 		return nil, err
 	}
 	return answer(Done{Text: string(kind) + " " + in.Body.Name + " is set; updating the stacks that use it"})
@@ -76,7 +81,7 @@ func (s *Server) removeSecret(ctx context.Context, in *struct {
 	Kind string `path:"kind" enum:"secret,config"`
 	Name string `path:"name" maxLength:"255"`
 }) (*body[Done], error) {
-	if err := s.Secrets.RemoveSecret(ctx, swarm.FileKind(in.Kind), in.Name, access.By(ctx)); err != nil {
+	if err := s.Secrets.RemoveSecret(ctx, swarm.FileKind(in.Kind), s.ownName(in.Name), access.By(ctx)); err != nil {
 		return nil, err
 	}
 	return answer(Done{Text: in.Kind + " " + in.Name + " was removed; running tasks keep their copy"})

@@ -49,7 +49,11 @@ func (s *Server) createVolume(ctx context.Context, in *struct{ Body newVolumeBod
 			return nil, err
 		}
 	}
-	created, err := s.volumes().CreateVolume(ctx, in.Body.Name, node.ID, in.Body.DriverOpts, access.By(ctx))
+	name, err := s.nameToChange(ctx, swarm.ShareVolume, in.Body.Name)
+	if err != nil {
+		return nil, err
+	}
+	created, err := s.volumes().CreateVolume(ctx, name, node.ID, in.Body.DriverOpts, access.By(ctx))
 	if err != nil {
 		return nil, err
 	}

@@ -14,16 +14,25 @@ import (
 // maxGrants bounds the cluster's settings, which are written to the Raft log as a whole.
 const maxGrants = 2000
 
-// changeGrants adds or revokes a policy grant. Adding one that exists changes nothing.
+// changeGrants adds or revokes a policy grant. Adding one that exists only confirms it.
 func changeGrants(s *swarm.ClusterSettings, change control.Change, view *store.View, by string) error {
 	index := func(grant swarm.Grant) int {
 		return slices.IndexFunc(s.Grants, func(g swarm.ClusterGrant) bool { return g.Grant == grant })
+	}
+	if change.PinHome || change.Grant != nil && change.Grant.Shares() {
+		s.Home = s.HomeAmong(view.Sources())
+	}
+	if grant := change.Grant; grant != nil && index(*grant) >= 0 && s.Grants[index(*grant)].Undecided {
+		s.Grants = slices.Delete(slices.Clone(s.Grants), index(*grant), index(*grant)+1)
 	}
 	if grant := change.Grant; grant != nil && index(*grant) < 0 {
 		if err := policy.CheckGrant(*grant); err != nil {
 			return failure.Invalid(err.Error(), "")
 		}
-		if record, _ := view.Stack(grant.Stack); record.Preview != nil {
+		if record, isStack := view.Stack(grant.Stack); grant.Shares() && isStack && view.ScopeOf(record.Source).Name != string(grant.Stack) {
+			meant := swarm.Grant{Stack: swarm.StackName(view.ScopeOf(record.Of()).Name), Rule: grant.Rule, Value: grant.Value}
+			return failure.Invalid(fmt.Sprintf("%s is granted to an environment, and %s is a stack", grant.Rule, grant.Stack), meant.Command())
+		} else if record.Preview != nil {
 			return failure.Conflict(fmt.Sprintf("%s is a preview, and previews cannot have grants", grant.Stack),
 				"remove the setting in the previews' override file")
 		}

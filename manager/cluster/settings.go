@@ -85,6 +85,9 @@ func applyChange(s swarm.ClusterSettings, change control.Change) (swarm.ClusterS
 	if v := change.RollbackOnErrors; v != nil {
 		s.RollbackOnErrors = *v
 	}
+	if v := change.AllowOutbound; v != nil {
+		s.Outbound = *v
+	}
 	if v := change.TraefikLabels; v != nil {
 		s.TraefikLabels = *v
 	}

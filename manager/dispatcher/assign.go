@@ -60,17 +60,18 @@ type stackParts struct {
 	draining  []swarm.TaskID                        // asked to drain, not yet known to be out of every load balancer
 }
 
-func assignedNetwork(n swarm.AllocatedNetwork) swarm.AssignedNetwork {
+func assignedNetwork(view cluster, n swarm.AllocatedNetwork) swarm.AssignedNetwork {
+	cluster, _ := view.Cluster()
 	return swarm.AssignedNetwork{
 		ID: n.ID, VNI: n.VNI, Subnet: n.Subnet, Gateway: n.Gateway, Internal: n.Internal, MTU: n.MTU, Strict: n.Strict, Encrypted: n.Encrypted,
-		IPv6: n.IPv6, KnownAs: n.KnownAs,
+		IPv6: n.IPv6, KnownAs: n.KnownAs, Offline: cluster.Offline(),
 	}
 }
 
 func newStackParts(view cluster, stack swarm.StackName, facts func(swarm.Digest) Facts) stackParts {
 	s := stackParts{tasks: make(map[swarm.NodeID][]swarm.AssignedTask)}
 	for _, network := range view.NetworksOf(stack) {
-		s.networks = append(s.networks, assignedNetwork(network))
+		s.networks = append(s.networks, assignedNetwork(view, network))
 	}
 	index, fixed := make(map[swarm.ServiceID]int), false
 	for _, e := range view.EndpointsOf(stack) {

@@ -342,7 +342,7 @@ func (d *Dispatcher) touched(view *store.View, touched store.Touched) (map[swarm
 
 	for stack := range maps.Clone(stacks) {
 		for _, network := range view.NetworksOf(stack) {
-			if !slices.Contains(d.stacks.parts[stack].networks, assignedNetwork(network)) {
+			if !slices.Contains(d.stacks.parts[stack].networks, assignedNetwork(view, network)) {
 				maps.Copy(stacks, d.stacks.usedBy[network.ID])
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"reflect"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/gitswarm/gitswarm/manager/allocator"
@@ -20,10 +21,14 @@ func (p *Placer) allocateNetworks(view *store.View, name swarm.StackName, stacks
 	for _, stack := range stacks {
 		for _, network := range stack.Networks {
 			id := swarm.NewNetworkID(name, network.Name)
-			if seen[id] || network.External {
+			if seen[id] {
 				continue
 			}
 			seen[id] = true
+			if network.External {
+				problems = append(problems, p.allocateOwnNetwork(pendingNetworks{view, decide}, name, network.Name, pool)...)
+				continue
+			}
 			if network.KnownAs != "" && !p.store.Speaks(store.KnownAsLevel) {
 				network.KnownAs = "" // not stored until all managers support it
 			}
@@ -33,6 +38,9 @@ func (p *Placer) allocateNetworks(view *store.View, name swarm.StackName, stacks
 				others, from = append(view.Networks(), decide.Networks...), pool()
 			}
 			allocated, err := allocator.Network(id, network, others, from)
+			if allocated = p.WithEncryption(view, allocated, network); !known && hasIPv6(stack) && allocated.ByDefault {
+				allocated.Encrypted, allocated.ByDefault = false, false // its published ports would lose IPv6
+			}
 			if err != nil {
 				problems = append(problems, err.Error())
 			} else if !reflect.DeepEqual(allocated, current) {
@@ -41,6 +49,35 @@ func (p *Placer) allocateNetworks(view *store.View, name swarm.StackName, stacks
 		}
 	}
 	return problems
+}
+
+func hasIPv6(stack *swarm.Stack) bool {
+	return slices.ContainsFunc(stack.Networks, func(n swarm.Network) bool { return n.IPv6.Enabled })
+}
+
+// allocateOwnNetwork gives an environment its own version of one of the home's cluster networks. It has the same
+// settings but other addresses, and is removed once nothing uses it.
+func (p *Placer) allocateOwnNetwork(all pendingNetworks, stack swarm.StackName, name string, pool func() allocator.Pool) (problems []string) {
+	if !strings.Contains(name, "@") {
+		return nil
+	}
+	id := all.resolve(stack, name)
+	plain, _ := swarm.SplitEnvironment(string(id))
+	original, copies := all.view.Network(swarm.NetworkID(plain))
+	if _, exists := all.get(id); exists || !copies || original.Shared == nil {
+		return nil
+	}
+	want := swarm.Network{
+		Internal: original.Internal, MTU: original.MTU, Strict: original.Strict, IPv6: swarm.IPv6{Enabled: original.IPv6.Enabled},
+		Encrypted: original.Encrypted && !original.ByDefault, Plaintext: original.Plaintext,
+	}
+	own, err := allocator.Network(id, want, append(all.view.Networks(), all.decide.Networks...), pool())
+	if err != nil {
+		return []string{err.Error()}
+	}
+	own.Shared = &swarm.SharedNetwork{Labels: original.Shared.Labels, Created: p.store.Now(), Leaving: true}
+	all.decide.Networks = append(all.decide.Networks, p.WithEncryption(all.view, own, want))
+	return nil
 }
 
 // NetworkNamed resolves a network name as used in a stack to its ID.

@@ -118,6 +118,10 @@ func (p *Placer) missingNetworks(all pendingNetworks, stackView reconciler.View)
 		stack, own, owned := strings.Cut(string(id), "/")
 		owner, _ := all.view.Stack(swarm.StackName(stack))
 		leaves := owner.Removing || owner.Held() && owner.Head.Content == ""
+		if grant, needed := foreignNetwork(all.view, stackView.Record, owner, id); network.External && needed {
+			found = append(found, fmt.Sprintf("join network %s: it belongs to another environment. Use another network, or have an admin run `%s`", id.Flat(), grant.Command()))
+			continue
+		}
 		if network.External && owned && leaves {
 			found = append(found, fmt.Sprintf("join network %s: its stack %s is being removed. Use another network", id.Flat(), stack))
 			continue
@@ -138,6 +142,12 @@ func (p *Placer) missingNetworks(all pendingNetworks, stackView reconciler.View)
 			found = append(found, fmt.Sprintf("join network %s: the newest commit of stack %s is not deployed. Run `gitswarm status %[2]s` for details", id.Flat(), stack))
 			continue
 		}
+		if plain, environment := swarm.SplitEnvironment(id.Flat()); environment != "" {
+			grant := swarm.Grant{Stack: swarm.StackName(environment), Rule: swarm.ShareNetwork, Value: plain}
+			found = append(found, fmt.Sprintf("join network %[1]s: environment %[2]s has no such network. Add the stack that has it, "+
+				"run `gitswarm network create %[1]s --env %[2]s`, or have an admin run `%[3]s`", plain, environment, grant.Command()))
+			continue
+		}
 		missing := "network not found"
 		if owned {
 			missing = fmt.Sprintf("network not found, and stack %s has no network %s", stack, own)
@@ -145,6 +155,25 @@ func (p *Placer) missingNetworks(all pendingNetworks, stackView reconciler.View)
 		found = append(found, fmt.Sprintf("join network %[1]s: %[2]s. Declare it under networks: in gitswarm.yaml, or run `gitswarm network create %[1]s`", id.Flat(), missing))
 	}
 	return found
+}
+
+// foreignNetwork returns the grant that a stack lacks to join another stack's network. Admission cannot see an owner
+// that is deployed later.
+func foreignNetwork(view *store.View, user, owner swarm.StackRecord, id swarm.NetworkID) (swarm.Grant, bool) {
+	source, _ := view.Source(user.Source)
+	if owner.Name == "" || owner.Preview != nil || user.Preview != nil || source.Separated == "" {
+		return swarm.Grant{}, false
+	}
+	scope, owners := view.ScopeOf(user.Source), view.ScopeOf(owner.Source)
+	network, _ := view.Network(id)
+	_, shared := scope.Shared(view.Grants(), swarm.ShareNetwork, id.Flat())
+	for _, side := range []swarm.Scope{scope, owners} {
+		if _, byName := side.Shared(view.Grants(), swarm.ShareNetwork, network.KnownAs); byName && network.KnownAs != "" {
+			shared = true
+		}
+	}
+	ownerSource, _ := view.Source(owner.Source)
+	return swarm.Grant{Stack: swarm.StackName(scope.Name), Rule: swarm.ShareNetwork, Value: id.Flat()}, scope != owners && !shared && ownerSource.Separated != ""
 }
 
 // renameBlocked reports whether a stack cannot continue its former one, because other stacks use that.
@@ -165,7 +194,8 @@ func (p *Placer) missingVolumes(view *store.View, stackView reconciler.View) []s
 	var found []string
 	for _, service := range stackView.Accepted.Services {
 		for _, id := range MountedVolumes(stackView.Record.Name, service) {
-			if kept, _ := VolumesNamed(view, id); len(kept) > 0 || ownsVolume(stackView, id) {
+			_, copies := OriginalVolume(view, id)
+			if kept, _ := VolumesNamed(view, id); len(kept) > 0 || copies || ownsVolume(stackView, id) {
 				continue
 			}
 			if owner, _ := claims.Owner(p.accepted(view), claims.VolumeName, strings.Replace(string(id), "/", "_", 1)); owner != nil {

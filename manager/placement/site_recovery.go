@@ -9,22 +9,24 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// blockInRehearsal keeps a trial restore from repeating the cron jobs of the original cluster and
-// from writing to its network shares.
+// blockInRehearsal keeps a trial restore from repeating the cron jobs of the original cluster,
+// from writing to its network shares, and from reaching other hosts through the node's own network.
 func blockInRehearsal(w *scheduler.Wanted, view *store.View, service swarm.Service, task swarm.Task) {
 	scheduled := task.Run != nil && !task.Run.Due.IsZero()
 	writesShare := slices.ContainsFunc(service.Task.Mounts, func(m swarm.Mount) bool {
 		return m.Kind == swarm.MountFilesystem && m.Filesystem != "tmpfs" && !m.ReadOnly
 	})
-	if !scheduled && !writesShare {
+	if !scheduled && !writesShare && !service.Task.HostNet {
 		return
 	}
 	switch cluster, _ := view.Cluster(); {
 	case !cluster.Rehearsal:
 	case writesShare:
 		w.Blocked = "this cluster is a rehearsal, and the service would write to a network share that the original cluster may be using"
-	default:
+	case scheduled:
 		w.Blocked = "this cluster is a rehearsal, which does not run cron jobs"
+	case cluster.Offline():
+		w.Blocked = "this cluster is a rehearsal, and the host's network would let the service reach other hosts. To allow that, run `gitswarm cluster set --allow-outbound`"
 	}
 }
 

@@ -184,20 +184,6 @@ func NetworkSupported(view *store.View, network swarm.AllocatedNetwork) error {
 	return cmp.Or(encryptionSupported(view, network), ipv6Supported(view, network))
 }
 
-// encryptionSupported returns an error if network enables encryption while some nodes have no keys.
-// Their builds do not support encryption and would keep sending plaintext.
-func encryptionSupported(view *store.View, network swarm.AllocatedNetwork) error {
-	current, _ := view.Network(network.ID)
-	if !network.Encrypted || current.Encrypted {
-		return nil
-	}
-	without := nodesWhere(view, func(d swarm.NodeDescription) bool { return d.DataPath != "" && len(d.Keys) == 0 })
-	if without == "" {
-		return nil
-	}
-	return fmt.Errorf("encrypt network %s: these nodes have no encryption key: %s. Run `gitswarm cluster upgrade`, or `gitswarm node rm` for nodes that no longer exist", network.ID, without)
-}
-
 // ipv6Supported returns an error if network enables IPv6 while some nodes do not support it. They
 // could not parse their assignments.
 func ipv6Supported(view *store.View, network swarm.AllocatedNetwork) error {

@@ -65,6 +65,9 @@ func newVolumes(view *store.View, stackView reconciler.View, service swarm.Servi
 		idx := slices.IndexFunc(existing, func(v swarm.KeptVolume) bool { return v.Node == task.Node })
 		if idx < 0 {
 			asked := slices.ContainsFunc(existing, func(v swarm.KeptVolume) bool { return v.Asked }) // recreated after being lost or released
+			if _, copies := OriginalVolume(view, id); copies {
+				asked = true
+			}
 			volumes = append(volumes, swarm.KeptVolume{ID: id, Node: task.Node, Created: task.Created, Asked: asked, Slots: slots})
 		} else if kept := existing[idx]; !kept.Orphan.IsZero() || slots.Without(kept.Slots) != "" {
 			kept.Orphan, kept.Slots = time.Time{}, slots
@@ -103,4 +106,17 @@ func inheritedVolumes(view *store.View, stackView reconciler.View, service swarm
 		}
 	}
 	return volumes
+}
+
+// OriginalVolume returns the home's external volume of which id is another environment's version, if that can be
+// created empty. A network share or host directory cannot.
+func OriginalVolume(view *store.View, id swarm.VolumeID) (swarm.KeptVolume, bool) {
+	name, environment := swarm.SplitEnvironment(string(id))
+	if environment == "" {
+		return swarm.KeptVolume{}, false
+	}
+	if kept, _ := VolumesNamed(view, swarm.VolumeID(name)); len(kept) > 0 && kept[0].Asked {
+		return kept[0], true
+	}
+	return swarm.KeptVolume{}, false
 }

@@ -43,7 +43,7 @@ func (b *builder) isolateNetworks() {
 		if spec := c.spec; c.owner == c.users[at] {
 			network = swarm.Network{
 				Name: c.owner.private, Internal: spec.Internal, Attachable: spec.Attachable, MTU: spec.MTU, Labels: spec.Labels,
-				Strict: spec.Strict, Encrypted: spec.Encrypted, IPv6: swarm.IPv6{Enabled: spec.IPv6.Enabled},
+				Strict: spec.Strict, Encrypted: spec.Encrypted, Plaintext: spec.Plaintext, IPv6: swarm.IPv6{Enabled: spec.IPv6.Enabled},
 			}
 		}
 		b.checkNetwork(c, c.users[at])
@@ -92,7 +92,7 @@ func (b *builder) networkCopies() (copies []*networkCopy) {
 func (b *builder) productionNetworks() (map[swarm.NetworkID]swarm.Network, map[string]swarm.NetworkID) {
 	specs, byName := map[swarm.NetworkID]swarm.Network{}, map[string]swarm.NetworkID{}
 	for _, n := range b.Topology.Networks {
-		specs[n.ID] = swarm.Network{Internal: n.Internal, Strict: n.Strict, Encrypted: n.Encrypted, MTU: n.MTU}
+		specs[n.ID] = swarm.Network{Internal: n.Internal, Strict: n.Strict, Encrypted: n.Encrypted && !n.ByDefault, Plaintext: n.Plaintext, MTU: n.MTU}
 		byName[n.KnownAs] = n.ID
 	}
 	for _, stack := range b.members {
@@ -114,6 +114,7 @@ func privateNames(networks []swarm.Network) map[string]string {
 	for _, network := range networks {
 		name := network.Name
 		if network.External {
+			name, _ = swarm.SplitEnvironment(name)
 			for name = name[strings.LastIndexByte(name, '/')+1:]; taken[name]; {
 				name += "-shared"
 			}

@@ -105,6 +105,8 @@ type Rendering struct {
 	Fresh  []string        // images whose tags must be resolved again
 	Pinned []swarm.Service // provide the images of their namesakes, which are then neither built nor resolved
 
+	Variables map[string]string // of the request; they are hidden like stored ones, and override all others
+
 	Preview string // name of the preview, which scopes its builds
 
 	Former    swarm.StackName           // the stack of the preview that this one continues; empty if it is not renamed

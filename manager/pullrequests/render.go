@@ -23,11 +23,15 @@ func (a *applier) rendering(m *member, addresses map[string]string) (Rendering, 
 	}
 	found := m.found
 	found.Name, found.Variables = previewenv.StackName(a.order.Name, m.Stack), map[string]string{}
-	for _, variables := range []map[string]string{m.found.Variables, addresses, m.variables} {
+	for _, variables := range []map[string]string{m.found.Variables, addresses} {
 		maps.Copy(found.Variables, variables)
+	}
+	for name := range m.variables {
+		delete(found.Variables, name)
 	}
 	found.Variables[nameVariable], found.Variables[commitVariable] = a.order.Name, a.commit.Revision.Commit()
 	rendering := Rendering{Source: a.source, Preview: a.order.Name, From: a.commit, Found: found, Former: a.former(m.found), Shared: a.shared}
+	rendering.Variables = m.variables
 	files, err := a.addOverrides(&rendering, m)
 	rendering.Tree = func(tree compose.Tree) compose.Tree {
 		files.Tree = tree
@@ -154,6 +158,9 @@ func (a *applier) topology() previews.Topology {
 	}
 	for _, name := range slices.Sorted(maps.Keys(a.deployed)) {
 		if stack := a.deployed[name]; a.member(name) == nil {
+			for _, host := range hostsOf(stack) {
+				t.Elsewhere = append(t.Elsewhere, swarm.PreviewHost{Production: host, Preview: "invalid"})
+			}
 			for id := range a.servicesByNetwork(stack.Name, stack) {
 				t.Absent[id] = append(t.Absent[id], string(name))
 			}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose"
+	"github.com/gitswarm/gitswarm/internal/separation"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -38,7 +39,8 @@ type cacheEntry struct {
 // External returns the content digest of an external secret or config. A value set by an operator
 // takes precedence over the provider. Names come from repositories, so the signing key is refused.
 func (k *Keyholder) External(ctx context.Context, kind swarm.FileKind, name string) (swarm.Digest, error) {
-	if kind == swarm.FileSecret && name == compose.SigningKeySecret {
+	plain, environment := swarm.SplitEnvironment(name)
+	if kind == swarm.FileSecret && plain == compose.SigningKeySecret {
 		return "", errors.New("reserved for signing the cluster's commits; use a secret with another name")
 	}
 	if secret, set := k.Store.View().Secret(kind, name); set {
@@ -48,6 +50,11 @@ func (k *Keyholder) External(ctx context.Context, kind swarm.FileKind, name stri
 		flag := ""
 		if kind == swarm.FileConfig {
 			flag = "--config "
+		}
+		if environment != "" {
+			grant := swarm.Grant{Stack: swarm.StackName(environment), Rule: separation.FileRule(kind), Value: plain}
+			return "", fmt.Errorf("not set for %s; run `gitswarm secret set %s%s --env %[1]s < FILE`, or share that of %[4]s with `%[5]s`",
+				environment, flag, plain, k.Store.View().Home().Name, grant.Command())
 		}
 		return "", fmt.Errorf("not set; run `gitswarm secret set %s%s < FILE`", flag, name)
 	}

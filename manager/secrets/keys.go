@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/gitswarm/gitswarm/gitsync"
@@ -60,20 +61,57 @@ func (k *Keyholder) add(ctx context.Context, environment, by string) error {
 	return nil
 }
 
-// Open decrypts a file with the keys of the given environment and of the cluster. If the file's
-// author can fix the problem, the error is a *gitsync.Unusable.
-func (k *Keyholder) Open(ctx context.Context, environment, name string, data []byte) ([]byte, error) {
-	kept, err := k.Keys(ctx, "")
+// A Keyring selects the keys that may decrypt a source's files.
+type Keyring struct {
+	Environment string // that the source selects explicitly; one that the repository names has no key
+	ConfinedTo  string // the source's environment, if it may not use the cluster's keys
+}
+
+// Open decrypts a file. If the file's author can fix the problem, the error is a *gitsync.Unusable.
+func (k *Keyholder) Open(ctx context.Context, keys Keyring, name string, data []byte) ([]byte, error) {
+	clusters, err := k.Keys(ctx, "")
 	if err != nil {
 		return nil, err
 	}
-	if environment != "" {
-		kept = append(keysOf(k.Store.View(), environment), kept...)
+	var own []store.AgeKey
+	if keys.Environment != "" {
+		own = keysOf(k.Store.View(), keys.Environment)
 	}
-	return decrypt(kept, name, data)
+	if keys.ConfinedTo == "" {
+		return decrypt(append(own, clusters...), name, data)
+	}
+	plaintext, err := decrypt(own, name, data)
+	if err == nil {
+		return plaintext, nil
+	}
+	if _, other := decrypt(clusters, name, data); other != nil {
+		return nil, err
+	}
+	grant := swarm.Grant{Stack: swarm.StackName(keys.ConfinedTo), Rule: swarm.ShareKey}
+	return nil, &gitsync.Unusable{Text: fmt.Sprintf("is encrypted for %s only; give %s its own file with `gitswarm secret edit FILE --env %[2]s`, "+
+		"or have an admin run `%[3]s`", k.Store.View().Home().Name, keys.ConfinedTo, grant.Command())}
 }
 
-// OpenWith is like Open but does not use the cluster's keys.
+// NeedsClusterKey reports whether a source has read a file that only the cluster's keys decrypt. A path that ends
+// in a slash stands for all below it. If the commit is no longer at hand, it may have.
+func (k *Keyholder) NeedsClusterKey(source swarm.Source, paths []string) bool {
+	view := k.Store.View()
+	commit, err := k.Commits.Commit(source, source.Status.Head)
+	if err != nil {
+		return len(keysOf(view, "")) > 0
+	}
+	files, err := encryptedFiles(commit.Tree)
+	return err != nil || slices.ContainsFunc(files, func(file encryptedFile) bool {
+		read := slices.ContainsFunc(paths, func(p string) bool {
+			return p == file.name || p == "/" || strings.HasSuffix(p, "/") && strings.HasPrefix(file.name, p)
+		})
+		_, withOwn := decrypt(keysOf(view, source.Environment), file.name, file.data)
+		_, withClusters := decrypt(keysOf(view, ""), file.name, file.data)
+		return read && withClusters == nil && (withOwn != nil || source.Environment == "")
+	})
+}
+
+// OpenWith decrypts a file with the keys of one environment alone.
 func (k *Keyholder) OpenWith(_ context.Context, environment, name string, data []byte) ([]byte, error) {
 	return decrypt(keysOf(k.Store.View(), environment), name, data)
 }

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/internal/changelog"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -60,7 +59,7 @@ func externalOf(stack *swarm.Stack) (used []store.ExternalSecret) {
 	}
 	for _, service := range stack.Services {
 		for _, file := range service.Task.Files {
-			if name, external := strings.CutPrefix(file.Name, compose.ExternalContent); external {
+			if name, external := strings.CutPrefix(file.Name, swarm.ExternalContent); external {
 				used = append(used, store.ExternalSecret{Kind: file.Kind, Name: name, Content: file.Content})
 			}
 		}
@@ -210,7 +209,7 @@ func (r Rotation) refreshSecrets(ctx context.Context, head swarm.Rendered, resol
 		task.Files = slices.Clone(task.Files)
 		for j := range task.Files {
 			file := &task.Files[j]
-			name, external := strings.CutPrefix(file.Name, compose.ExternalContent)
+			name, external := strings.CutPrefix(file.Name, swarm.ExternalContent)
 			if !external {
 				continue
 			}

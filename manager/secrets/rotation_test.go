@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -19,9 +18,9 @@ func stackOf(digest swarm.Digest) *swarm.Stack {
 	commit, value, _ := strings.Cut(string(digest), "+")
 	files := []swarm.File{
 		{Kind: swarm.FileSecret, Name: "db", Content: "fixed"}, // from git
-		{Kind: swarm.FileConfig, Name: compose.ExternalContent + "db", Content: "fixed"},
-		{Kind: swarm.FileSecret, Name: compose.ExternalContent + "db", Content: swarm.Digest(value)},
-		{Kind: swarm.FileSecret, Name: compose.ExternalContent + "api", Content: "fixed"},
+		{Kind: swarm.FileConfig, Name: swarm.ExternalContent + "db", Content: "fixed"},
+		{Kind: swarm.FileSecret, Name: swarm.ExternalContent + "db", Content: swarm.Digest(value)},
+		{Kind: swarm.FileSecret, Name: swarm.ExternalContent + "api", Content: "fixed"},
 	}
 	if value == "" {
 		files = files[:2]

@@ -65,6 +65,9 @@ func (s *Sources) AddSource(ctx context.Context, added control.NewSource, by str
 	if s.config.Store.Speaks(store.InputsLevel) {
 		source.Discovery = swarm.DiscoverAll
 	}
+	if s.config.Store.Speaks(swarm.DefaultsLevel) {
+		source.Separated = source.ScopeName()
+	}
 	if added.CredentialFrom != "" {
 		from, _ := s.config.Store.View().Source(added.CredentialFrom)
 		if from.URL != added.URL { // a credential is sent only to the repository that it was stored for

@@ -9,16 +9,13 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// defaultEnvironment also selects the sources without an environment, unless a source has that name.
-const defaultEnvironment = "production"
-
 // SourcesIn returns the sources that an environment's name selects. It fails if there are none.
 func SourcesIn(sources []Source, environment string) ([]Source, error) {
 	named := func(name string) []Source {
 		return slices.DeleteFunc(slices.Clone(sources), func(s Source) bool { return !strings.EqualFold(s.Environment, name) })
 	}
 	found := named(environment)
-	if len(found) == 0 && strings.EqualFold(environment, defaultEnvironment) {
+	if len(found) == 0 && strings.EqualFold(environment, swarm.Production) {
 		found = named("")
 	}
 	if len(found) > 0 {
@@ -26,7 +23,7 @@ func SourcesIn(sources []Source, environment string) ([]Source, error) {
 	}
 	var names []string
 	for _, source := range sources {
-		names = append(names, cmp.Or(source.Environment, defaultEnvironment))
+		names = append(names, cmp.Or(source.Environment, swarm.Production))
 	}
 	slices.Sort(names)
 	return nil, fmt.Errorf("environment %q not found (available: %s); to add it, list it in gitswarm.yaml and run `gitswarm source add --env NAME`",
@@ -71,7 +68,7 @@ func (s Snapshot) SameEnvironment(a, b swarm.StackRecord) bool {
 	if a.Preview != nil && b.Preview != nil {
 		return a.Of() == b.Of() && a.Preview.Name == b.Preview.Name
 	}
-	name := func(r swarm.StackRecord) string { return cmp.Or(s.EnvironmentOf(r.Source), defaultEnvironment) }
+	name := func(r swarm.StackRecord) string { return cmp.Or(s.EnvironmentOf(r.Source), swarm.Production) }
 	return a.Preview == nil && b.Preview == nil && strings.EqualFold(name(a), name(b))
 }
 

@@ -89,6 +89,8 @@ func (s Snapshot) problems(stacks []Stack) []Problem {
 		s.failingRequestProblems(),
 		s.maintenanceProblems(),
 		s.rereadProblems(),
+		s.sharingProblems(),
+		s.plaintextProblems(),
 		s.skippedFileProblems(),
 		s.forgeProblems(),
 		s.refreshProblems(),

@@ -20,7 +20,7 @@ type Advice struct {
 
 // Option is one way out of a problem.
 type Option struct {
-	Kind    string `json:"kind" enum:"wait,failover,restore,adopt,release,place"`
+	Kind    string `json:"kind" enum:"wait,failover,restore,adopt,release,place,share,separate"`
 	Text    string `json:"text" doc:"what it does and what it costs, or why it is not possible"`
 	Command string `json:"command,omitempty" doc:"absent if the option is not possible or needs no command"`
 	Action  Action `json:"action,omitzero" required:"false" doc:"the command in structured form; absent if it needs a terminal"`

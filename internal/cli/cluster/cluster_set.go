@@ -65,6 +65,8 @@ func addSettingFlags(f *pflag.FlagSet) {
 	f.Duration("heartbeat", 0, "node heartbeat interval (minimum 100ms); a node that misses three heartbeats is marked down")
 	f.Uint16("wireguard-port", 0, "first of two consecutive UDP ports for encrypted (WireGuard) networks; their traffic pauses while nodes switch ports")
 	f.Bool("rollback-on-errors", false, "roll back releases that turn working HTTP responses into server errors; enabled in new clusters")
+	f.Bool("encrypt-traffic", false, "encrypt container traffic between nodes, as new networks do by default; existing networks pause briefly as they change")
+	f.Bool("allow-outbound", false, "in a rehearsal, let containers connect to other hosts, with production's credentials")
 	f.Bool("traefik-labels", false, "create HTTP routes from Traefik labels on services; rejected if other Traefik behavior, such as authentication, would be lost")
 	f.Bool("force", false, "with --traefik-labels: enable the labels even if other Traefik behavior is lost")
 	f.String("acme-email", "", "account email for Let's Encrypt or another ACME CA; enables automatic TLS certificates for domains")
@@ -92,7 +94,7 @@ func changedSettings(a *cli.App, f *pflag.FlagSet) (map[string]any, error) {
 	request := map[string]any{}
 	for flag, field := range map[string]string{
 		"autolock": "autolock", "cert-expiry": "certExpiry", "heartbeat": "heartbeat", "task-history": "taskHistory",
-		"history-retention": "historyRetention",
+		"history-retention": "historyRetention", "encrypt-traffic": "encryptTraffic", "allow-outbound": "allowOutbound",
 		"snapshot-interval": "snapshotInterval", "wireguard-port": "wireguardPort", "rollback-on-errors": "rollbackOnErrors",
 		"traefik-labels": "traefikLabels", "force": "force", "load-balancers": "loadBalancers", "http-nodes": "httpNodes",
 		"acme-url": "acmeUrl", "acme-email": "acmeEmail", "acme-by-dns": "acmeByDns", "acme-eab-key-id": "acmeEabKeyId",

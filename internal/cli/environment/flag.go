@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // A rewriter translates --env into a command's other flags and arguments.
@@ -38,6 +39,13 @@ func AddFlags(a *cli.App, parent *cobra.Command) {
 			})
 			cmd.Flag("environment").Hidden = true
 			cmd.MarkFlagsMutuallyExclusive("env", "environment")
+		case slices.Contains([]string{"secret set", "secret rm", "network create", "network inspect", "network rm", "volume create"}, parent.Name()+" "+cmd.Name()):
+			addFlag(cmd, "the environment that it belongs to (default: the cluster's first)", func(_ *cobra.Command, name string, args []string) ([]string, error) {
+				for i := range args {
+					args[i] = swarm.InEnvironment(args[i], strings.ToLower(name))
+				}
+				return args, nil
+			})
 		case isFilteredList(cmd):
 			addFlag(cmd, "show only this environment", r.stackArguments)
 		case strings.Contains(cmd.Use, "STACK"):

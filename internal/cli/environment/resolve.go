@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/separation"
 	"github.com/gitswarm/gitswarm/manager/status"
 )
 
@@ -61,7 +62,7 @@ func (e Environment) Source(id string) (status.Source, error) {
 // Stack returns the stack that a name means in the environment. Stack names are unique in a cluster,
 // so shop usually runs as shop-staging. The first rule that matches anything must match one stack.
 func (e Environment) Stack(name string) (status.Stack, error) {
-	qualified := []string{name + "-" + e.Name, name + "_" + e.Name, e.Name + "-" + name, e.Name + "_" + name}
+	qualified := separation.StackNames(name, e.Name)
 	for _, matches := range []func(status.Stack) bool{
 		func(s status.Stack) bool { return s.Name == name },
 		func(s status.Stack) bool { return slices.Contains(qualified, s.Name) },

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/gitswarm/gitswarm/internal/kv"
+	"github.com/gitswarm/gitswarm/internal/separation"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -30,6 +31,9 @@ func (c *call) authorize(view *store.View) error {
 	own := task.Service.Stack()
 	c.task, c.stack = task, cmp.Or(c.Keyspace, own)
 	record, _ := view.Stack(own)
+	if c.stack != own && record.Preview == nil {
+		c.stack = keyspaceFor(view, record, c.stack)
+	}
 	switch {
 	case record.Preview != nil && (c.stack != own || !view.Keyspace(own).Orphan.IsZero()):
 		return kv.Errorf(kv.Denied, "Permission denied: a preview cannot use the keys of stack %s", c.stack)
@@ -55,4 +59,27 @@ func covers(g, needed swarm.Grant, service string) bool {
 	return g.Stack == needed.Stack && g.Value == needed.Value &&
 		(g.Rule == needed.Rule || g.Rule == swarm.GrantKVWrite) &&
 		(g.Service == "" || g.Service == swarm.DeclaredService(service))
+}
+
+// keyspaceFor returns the keyspace that a name means to a stack: that of the named stack's counterpart in its own
+// environment, unless it has a grant for the name itself.
+func keyspaceFor(view *store.View, user swarm.StackRecord, name swarm.StackName) swarm.StackName {
+	home := view.Home()
+	source, _ := view.Source(user.Source)
+	resolver := separation.Resolver{Scope: home.ScopeOf(source)}
+	granted := slices.ContainsFunc(view.Grants(), func(g swarm.Grant) bool {
+		return g.Stack == user.Name && g.Value == string(name) && (g.Rule == swarm.GrantKVRead || g.Rule == swarm.GrantKVWrite)
+	})
+	if resolver.Scope.Home || granted {
+		return name
+	}
+	for record := range view.EachStack() {
+		if source, _ := view.Source(record.Source); record.Preview == nil {
+			resolver.Peers = append(resolver.Peers, separation.Peer{Name: record.Name, Scope: home.ScopeOf(source), Repository: source.URL, Dir: record.Path})
+		}
+	}
+	if counterpart := resolver.Counterpart(name); counterpart != nil {
+		return counterpart.Name
+	}
+	return name
 }

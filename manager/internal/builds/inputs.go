@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/gitswarm/gitswarm/gitsync"
-	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/internal/util/codec"
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -28,7 +27,7 @@ func (a *attempt) loadInputs(ctx context.Context, request *wire.BuildRequest) er
 	a.spec, request.Spec, request.Secrets = d.Spec, d.Spec, map[string][]byte{}
 	for _, secret := range d.Spec.Secrets {
 		if secret.Content == "" {
-			secret.Content, err = a.External(ctx, swarm.FileSecret, strings.TrimPrefix(secret.Name, compose.ExternalContent))
+			secret.Content, err = a.External(ctx, swarm.FileSecret, strings.TrimPrefix(secret.Name, swarm.ExternalContent))
 		}
 		if err == nil {
 			request.Secrets[secret.Target], err = a.Blobs.Get(ctx, secret.Content)
