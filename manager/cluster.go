@@ -58,6 +58,7 @@ func (l *leader) voters() members.Voters {
 // Configure changes the cluster's settings. Where it turns autolock on, it returns the key
 // that managers are unlocked with from then on.
 func (m *Manager) Configure(ctx context.Context, change control.Change, by string) (unlockKey string, err error) {
+	change.KeepRevoked = m.store.Speaks(swarm.DefaultsLevel)
 	unlockKey, err = m.shared.Configure(ctx, change, by)
 	if err == nil && change.Policies != nil {
 		err = m.watches.RetryWaiting(ctx) // what rules refused may go on

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"sync"
 
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/gitsync/compose"
@@ -16,10 +15,10 @@ import (
 	"github.com/gitswarm/gitswarm/manager/cluster"
 	"github.com/gitswarm/gitswarm/manager/internal/imagepush"
 	"github.com/gitswarm/gitswarm/manager/members"
+	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/registry"
 	"github.com/gitswarm/gitswarm/manager/sources"
 	"github.com/gitswarm/gitswarm/manager/store"
-	"github.com/gitswarm/gitswarm/policy"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -120,16 +119,12 @@ type Manager struct {
 	predicting chan struct{} // of capacity 1: PlanOutage holds it, which bounds the memory and CPU of simulations
 }
 
-// builtin are the rules that every manager judges by. They are compiled once in
-// a process, which may be a manager several times in its life.
-var builtin = sync.OnceValues(func() (*policy.Rules, error) { return policy.Compile(policy.Builtin()) })
-
 // New makes a manager over an open store.
 func New(config Config) (*Manager, error) {
 	if config.Log == nil {
 		config.Log = slog.New(slog.DiscardHandler)
 	}
-	rules, err := builtin()
+	rules, err := placement.BuiltinRules()
 	if err != nil {
 		return nil, err
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/sources"
@@ -32,7 +33,7 @@ func (m *Manager) PurgeSource(ctx context.Context, id swarm.SourceID, dryRun boo
 		}
 	}
 	// Only the source knew its environment, so a second call could not find these.
-	if err := m.revokeAccess(context.WithoutCancel(ctx), purge, by); err != nil {
+	if err := m.revokeAccess(context.WithoutCancel(ctx), view.ScopeOf(id), purge, by); err != nil {
 		return purge, err
 	}
 	if err := m.removeStacksOf(ctx, id, by); err != nil {
@@ -72,6 +73,17 @@ func purgeOf(view *store.View, id swarm.SourceID) (purge control.SourcePurge) {
 	for _, key := range view.AgeKeys() {
 		if environment != "" && key.Environment == environment {
 			purge.Keys = append(purge.Keys, key.Recipient)
+		}
+	}
+	for _, secret := range view.Secrets() {
+		if _, own := swarm.SplitEnvironment(secret.Name); environment != "" && strings.EqualFold(own, environment) {
+			purge.Secrets = append(purge.Secrets, string(secret.Kind)+"/"+secret.Name)
+		}
+	}
+	cluster, _ := view.Cluster()
+	for _, stored := range cluster.Settings.Grants {
+		if g := stored.Grant; g.Shares() && strings.EqualFold(string(g.Stack), environment) {
+			purge.Grants = append(purge.Grants, strings.TrimSpace(g.Rule+" "+g.Value))
 		}
 	}
 	for _, token := range view.Tokens() {
@@ -140,7 +152,16 @@ func (m *Manager) checkRemovable(ctx context.Context, view *store.View, id swarm
 	return p.rejected("nothing was removed")
 }
 
-func (m *Manager) revokeAccess(ctx context.Context, purge control.SourcePurge, by string) (err error) {
+func (m *Manager) revokeAccess(ctx context.Context, scope swarm.Scope, purge control.SourcePurge, by string) (err error) {
+	for _, secret := range purge.Secrets {
+		kind, name, _ := strings.Cut(secret, "/")
+		err = errors.Join(err, m.propose(ctx, store.Command{By: by, DropSecret: &store.ExternalSecret{Kind: swarm.FileKind(kind), Name: name}}))
+	}
+	for _, grant := range purge.Grants {
+		rule, value, _ := strings.Cut(grant, " ")
+		_, failed := m.shared.Configure(ctx, control.Change{Revoke: &swarm.Grant{Stack: swarm.StackName(scope.Name), Rule: rule, Value: value}}, by)
+		err = errors.Join(err, failed)
+	}
 	for _, token := range purge.Tokens {
 		err = errors.Join(err, m.propose(ctx, store.Command{By: by, DropToken: &token}))
 	}

@@ -74,6 +74,8 @@ type ClusterSettings struct {
 
 	HistoryRetention time.Duration `cbor:"375,keyasint,omitempty" json:",omitempty"` // of changes and audit events; a year unless set
 
+	Revoked []Grant `cbor:"603,keyasint,omitempty" json:",omitempty"` // of built-in rules; no new container gets what they allowed
+
 	Home      Home `cbor:"600,keyasint,omitzero" json:",omitzero"`
 	Plaintext bool `cbor:"601,keyasint,omitempty" json:",omitempty"` // only networks that ask for it are encrypted
 	Outbound  bool `cbor:"602,keyasint,omitempty" json:",omitempty"` // the containers of a rehearsal may connect to other hosts

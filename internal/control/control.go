@@ -124,6 +124,7 @@ type Change struct {
 	RollbackOnErrors *bool
 	EncryptTraffic   *bool // also changes the networks that exist
 	AllowOutbound    *bool // in a rehearsal
+	KeepRevoked      bool  // all managers can store ClusterSettings.Revoked
 	PinHome          bool  // see swarm.Home
 	Builds           BuildChange
 	KV               KVChange

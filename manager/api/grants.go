@@ -79,7 +79,7 @@ func (s *Server) revokeGrant(ctx context.Context, in *struct{ Body grantBody }) 
 	if _, err := s.Upkeep.Configure(ctx, Change{Revoke: &grant}, access.By(ctx)); err != nil {
 		return nil, err
 	}
-	done := Done{Text: "revoked " + grant.Arguments() + "; running containers are not stopped", Stacks: []string{in.Body.Stack}}
+	done := Done{Text: "revoked " + grant.Arguments() + "; running containers are not stopped, but none that needs it starts again", Stacks: []string{in.Body.Stack}}
 	if grant.Shares() {
 		done = Done{Text: "revoked " + grant.Arguments() + "; the stacks that used it are deployed with their own", Stacks: s.stacksIn(string(grant.Stack))}
 	}

@@ -3,9 +3,7 @@ package api
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
-	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/security/redact"
 	"github.com/gitswarm/gitswarm/internal/security/secretspec"
@@ -34,9 +32,9 @@ func (s *Server) logRedaction(ctx context.Context) func(swarm.LogLine) (swarm.Lo
 // redactorFor knows the credentials of a task's stack as it runs now, and as it was last healthy. The task's record may
 // be gone, but its ID begins with the name that the stack had.
 func (s *Server) redactorFor(ctx context.Context, task swarm.TaskID) (redactor *redact.Redactor, _ error) {
+	name := swarm.ServiceID(task).Stack()
 	for _, record := range s.View().Stacks() {
-		named := func(name swarm.StackName) bool { return strings.HasPrefix(string(task), string(name)) }
-		if !named(record.Name) && !slices.ContainsFunc(slices.Collect(maps.Keys(record.FormerNames)), named) {
+		if _, renamed := record.FormerNames[name]; record.Name != name && !renamed {
 			continue
 		}
 		shot, _ := s.snapshotOf(ctx, string(record.Name))

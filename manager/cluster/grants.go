@@ -40,6 +40,7 @@ func changeGrants(s *swarm.ClusterSettings, change control.Change, view *store.V
 			return failure.Conflict(fmt.Sprintf("the limit of %d grants has been reached", maxGrants), "revoke unused ones; see `gitswarm policy ls`")
 		}
 		s.Grants = append(slices.Clone(s.Grants), swarm.ClusterGrant{Grant: *grant, By: by, Created: now()})
+		s.Revoked = slices.DeleteFunc(slices.Clone(s.Revoked), func(g swarm.Grant) bool { return g == *grant })
 	}
 	if change.Revoke == nil {
 		return nil
@@ -47,6 +48,9 @@ func changeGrants(s *swarm.ClusterSettings, change control.Change, view *store.V
 	switch at := index(*change.Revoke); {
 	case at >= 0:
 		s.Grants = slices.Concat(s.Grants[:at], s.Grants[at+1:])
+		if change.KeepRevoked && slices.ContainsFunc(policy.Builtin(), func(rule policy.Rule) bool { return rule.Name == change.Revoke.Rule }) {
+			s.Revoked = slices.Concat(s.Revoked[max(0, len(s.Revoked)+1-maxGrants):], []swarm.Grant{*change.Revoke})
+		}
 		return nil
 	case slices.Contains(view.FileGrants(), *change.Revoke):
 		return failure.Conflict("this grant comes from the managers' configuration files",

@@ -34,6 +34,7 @@ func (p *Placer) AssignRun(view *store.View, stackView reconciler.View, service 
 		task.DataNode = withRunDirectories(&wanted, view, stackView, service)
 	}
 	blockInRehearsal(&wanted, view, service, *task)
+	blockRevoked(&wanted, view, stackView.Record.Name, service)
 	placement := p.occupancy.place([]scheduler.Wanted{wanted}, nil)[0]
 	if placement.Node == "" {
 		return errors.New(placement.Why)

@@ -60,6 +60,7 @@ func wantedBy(view *store.View, stackView reconciler.View, service swarm.Service
 	}
 	w.Blocked = cmp.Or(w.Blocked, stackView.Versions.Refused[task.Spec])
 	blockInRehearsal(&w, view, service, task)
+	blockRevoked(&w, view, stackView.Record.Name, service)
 	blockSecondServer(&w, stackView, service)
 	colocateWithOwner(&w, stackView, service, task)
 	if !service.Mode.PerNode() {

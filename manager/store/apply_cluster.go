@@ -27,7 +27,7 @@ func (ch *change) putCluster(next swarm.Cluster) error {
 		ch.recordAccessChanges(old.Settings, next.Settings)
 		ch.recordKVLimits(old.Settings.KV, next.Settings.KV)
 		old.Settings.Grants, old.Settings.API = next.Settings.Grants, next.Settings.API // recorded above
-		old.Settings.KV, old.Settings.Home = next.Settings.KV, next.Settings.Home
+		old.Settings.KV, old.Settings.Home, old.Settings.Revoked = next.Settings.KV, next.Settings.Home, next.Settings.Revoked
 		for _, text := range clusterChanges(old, next) {
 			ch.event(swarm.Event{Kind: "cluster", Text: text + ch.byWhom()})
 		}

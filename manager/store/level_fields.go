@@ -510,6 +510,7 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.ClusterSettings]("Home"):       swarm.DefaultsLevel,
 		fieldOf[swarm.ClusterSettings]("Outbound"):   swarm.DefaultsLevel,
 		fieldOf[swarm.ClusterSettings]("Plaintext"):  swarm.DefaultsLevel,
+		fieldOf[swarm.ClusterSettings]("Revoked"):    swarm.DefaultsLevel,
 		fieldOf[swarm.Network]("Plaintext"):          swarm.DefaultsLevel,
 		fieldOf[swarm.Rendered]("Override"):          swarm.DefaultsLevel,
 		fieldOf[swarm.Source]("Separated"):           swarm.DefaultsLevel,

@@ -93,13 +93,8 @@ func (t *table) keepApart(p plan, f family, its half) {
 // takeOffline keeps the containers of a bridge from connecting to other hosts. They still reach the cluster's
 // published ports.
 func (t *table) takeOffline(bridge string, f family) {
-	const offline = "offline"
-	if _, exists := t.Sets[offline]; !exists {
-		t.Sets[offline] = set{Key: []string{nft.TypeLink}, Elements: new(elements)}
-		from := in(offline, iifname())
-		t.prepend("outward", append([]rule{newRule(from, established(), accept()), newRule(from, published(), accept())}, f.forbid(from)...)...)
-	}
-	t.add(offline, bridge)
+	from := named(iifname(), bridge)
+	t.prepend("outward", append([]rule{newRule(from, established(), accept()), newRule(from, published(), accept())}, f.forbid(from)...)...)
 }
 
 // hostTable is the host's table of a family, without elements: it keeps the

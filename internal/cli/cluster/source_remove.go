@@ -72,6 +72,8 @@ func writePurge(w io.Writer, id string, purge control.SourcePurge) {
 		{"volumes, after 7 days (those of previews at once)", purge.Volumes},
 		{"key-value data, after 7 days, of", purge.Keyspaces},
 		{"stored variables of", purge.Variables},
+		{"external secrets and configs", purge.Secrets},
+		{"grants", purge.Grants},
 		{"encryption keys", purge.Keys},
 		{"tokens and trust rules", purge.Tokens},
 	} {
