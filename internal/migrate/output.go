@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/gitsync/sops"
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/migrate/translate"
 )
@@ -33,7 +34,8 @@ func finish(ctx context.Context, a *cli.App, repository translate.Repository, di
 
 // write writes the files to dir. Unless overwrite is set, it writes nothing if any existing file
 // has different content. Existing encrypted files are always kept, because encryption is not
-// deterministic. Files are accessible only to their owner, since some contain passwords.
+// deterministic, and plaintext must not replace a file that git tracks. Files are accessible only to
+// their owner, since some contain passwords.
 func write(dir string, all []translate.File, overwrite bool) error {
 	var toWrite []translate.File
 	var conflicts []string
@@ -44,7 +46,7 @@ func write(dir string, all []translate.File, overwrite bool) error {
 			toWrite = append(toWrite, file)
 		case err != nil:
 			return fmt.Errorf("write %s: %w", dir, err)
-		case bytes.Equal(existing, file.Data) || strings.HasSuffix(file.Path, ".age"):
+		case bytes.Equal(existing, file.Data) || strings.HasSuffix(file.Path, ".age") || sops.Recognise(existing):
 		default:
 			conflicts = append(conflicts, file.Path)
 			toWrite = append(toWrite, file)

@@ -3,7 +3,6 @@ package translate
 import (
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -20,20 +19,6 @@ const (
 	defaultMonitor      = 5 * time.Second
 )
 
-// secretName matches the names of environment variables that probably hold secrets.
-var secretName = regexp.MustCompile(`(?i)(PASS(WORD|WD)?|SECRET|TOKEN|PRIVATE_KEY|API_?KEY|ACCESS_KEY)$`)
-
-// plaintextSecrets returns the variables in an env file that have a value and match secretName.
-func plaintextSecrets(env []byte) (names []string) {
-	for line := range strings.Lines(string(env)) {
-		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
-		if strings.TrimSpace(value) != "" && !strings.HasPrefix(name, "#") && secretName.MatchString(strings.TrimSpace(name)) {
-			names = append(names, strings.TrimSpace(name))
-		}
-	}
-	return names
-}
-
 // container translates a service's container spec, except for its mounts.
 func (t *translation) container(s *stack, name string, from *swarm.ContainerSpec, to *service) {
 	to.Entrypoint, to.Command, to.WorkingDir = from.Command, from.Args, from.Dir
@@ -46,7 +31,6 @@ func (t *translation) container(s *stack, name string, from *swarm.ContainerSpec
 	if from.StopGracePeriod != nil && *from.StopGracePeriod != defaultGracePeriod {
 		to.StopGracePeriod = formatDuration(*from.StopGracePeriod)
 	}
-	var plaintext []string
 	for _, variable := range slices.Sorted(slices.Values(from.Env)) {
 		key, value, set := strings.Cut(variable, "=")
 		if !set {
@@ -57,12 +41,6 @@ func (t *translation) container(s *stack, name string, from *swarm.ContainerSpec
 			to.Environment = map[string]string{}
 		}
 		to.Environment[key] = value
-		if value != "" && secretName.MatchString(key) {
-			plaintext = append(plaintext, key)
-		}
-	}
-	if len(plaintext) > 0 {
-		t.note(s, "service %s has %s in its environment, which is written to the Compose file in plaintext. Move it to an encrypted env_file before you push", name, strings.Join(plaintext, ", "))
 	}
 	for _, limit := range from.Ulimits {
 		if to.Ulimits == nil {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/internal/migrate/translate"
+	"github.com/gitswarm/gitswarm/internal/util/envfile"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -44,6 +45,9 @@ func drawStringMap(t *rapid.T, label string) map[string]string {
 func drawService(t *rapid.T, name string) docker.Service {
 	spec := docker.ContainerSpec{Image: "app:1", Labels: drawStringMap(t, "label")}
 	for name, value := range drawStringMap(t, "VARIABLE") {
+		spec.Env = append(spec.Env, name+"="+value)
+	}
+	for name, value := range drawStringMap(t, "PASSWORD") {
 		spec.Env = append(spec.Env, name+"="+value)
 	}
 	for range rapid.IntRange(0, 3).Draw(t, "words") {
@@ -77,9 +81,16 @@ func TestStringsRoundTrip(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		file := written.Files[0]
-		if err := os.WriteFile(filepath.Join(dir, file.Path), file.Data, 0o644); err != nil {
-			t.Fatal(err)
+		var file translate.File
+		for _, file = range written.Files { // the Compose file is last
+			if err := os.WriteFile(filepath.Join(dir, file.Path), file.Data, 0o644); err != nil {
+				t.Fatal(err)
+			}
+			if file.Path == "shop/.env" {
+				if _, err := envfile.Parse(file.Path, file.Data); err != nil {
+					t.Fatalf("`var import` would fail: %v\n%s", err, file.Data)
+				}
+			}
 		}
 		loaded, err := compose.Load(t.Context(), compose.Limits{}, compose.FromDir(dir), compose.Project{Dir: "shop", Files: []string{file.Path}})
 		if err != nil {

@@ -113,8 +113,7 @@ func (t *translation) nodes() {
 // stack generates the directory of one stack.
 func (t *translation) stack(s *stack) error {
 	if files := t.originals[s.dockerName]; len(files) > 0 {
-		t.copyOriginals(s, files)
-		return nil
+		return t.copyOriginals(s, files)
 	}
 	if dir := s.dir(); dir != s.name {
 		s.file.Name = s.name
@@ -160,30 +159,34 @@ func (t *translation) stack(s *stack) error {
 	for _, host := range registries(images) {
 		t.step("registry credentials, if required", "gitswarm registry login "+host+" -u USER")
 	}
-	data, err := s.file.write()
+	c := &credentials{moved: map[string]string{}}
+	data, err := s.file.write(c)
 	if err != nil {
 		return err
 	}
-	t.to.Files = append(t.to.Files, File{Path: path.Join(s.dir(), ComposeFile), Data: data})
-	for _, name := range sortedKeys(s.files) {
-		t.to.Files = append(t.to.Files, File{Path: path.Join(s.dir(), name), Data: s.files[name]})
+	files := map[string]File{ComposeFile: {Data: data}}
+	for name, content := range s.files {
+		files[name] = File{Data: content}
 	}
+	t.addFiles(s, files, c, nil)
 	return nil
 }
 
 var hasNameKey = regexp.MustCompile(`(?m)^name:`)
 
 // copyOriginals adds the stack's original files to the repository. Secrets are never copied in
-// plaintext.
-func (t *translation) copyOriginals(s *stack, files []File) {
+// plaintext, and credentials are moved to DotEnv.
+func (t *translation) copyOriginals(s *stack, files []File) error {
 	t.to.Stacks = append(t.to.Stacks, s.name)
 	t.to.stackByDir[s.dir()] = s.name
 	t.noteDataDirs(s, files)
+	copied := map[string]File{}
 	for _, file := range files {
 		if s.dir() != s.name && file.Path == ComposeFile && !hasNameKey.Match(file.Data) {
 			file.Data = fmt.Appendf(bytes.TrimRight(file.Data, "\n"), "\n\nname: %s\n", s.name)
 		}
-		file.Path = path.Join(s.dir(), file.Path)
+		name := file.Path
+		file.Path = path.Join(s.dir(), name)
 		if file.Secret != "" {
 			t.step("secrets, which are not copied in plaintext; encrypt them from this directory",
 				"mkdir -p "+shellQuote(path.Dir(file.Path))+" && age -r $(gitswarm secret recipient) "+shellQuote(file.Secret)+" > "+shellQuote(file.Path))
@@ -193,11 +196,14 @@ func (t *translation) copyOriginals(s *stack, files []File) {
 			t.note(s, "%s is not copied: %s. Add the file manually", file.Path, file.ReadError)
 			continue
 		}
-		t.to.Files = append(t.to.Files, file)
-		if names := plaintextSecrets(file.Data); path.Ext(file.Path) == ".env" && len(names) > 0 {
-			t.note(s, "%s contains %s in plaintext; encrypt it before you push", file.Path, strings.Join(names, ", "))
-		}
+		copied[name] = file
 	}
+	p, err := moveFromProject(copied)
+	if err != nil {
+		return err
+	}
+	t.addFiles(s, copied, &p.credentials, p.envFiles)
+	return nil
 }
 
 // noteDataDirs adds a note for each bind-mounted directory in the project whose data is not copied.
