@@ -21,6 +21,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/migrate/credentials"
 	"github.com/gitswarm/gitswarm/internal/migrate/docker"
 	"github.com/gitswarm/gitswarm/internal/migrate/translate"
 )
@@ -105,8 +106,8 @@ func readHost(ctx context.Context, engine *client.Client) (found translate.Host,
 }
 
 // readProject returns a project's Compose files and the files that they reference. It returns nil
-// if a Compose file is missing or outside dir. It skips data directories, meaning those that
-// containers write to or that are too large.
+// if a Compose file is missing, unparsable or outside dir. It skips data directories, meaning those
+// that containers write to or that are too large.
 func readProject(ctx context.Context, name, dir string, composeFiles, dataDirs []string, readOnly []container.MountPoint) []translate.File {
 	// A build context on a server may contain untracked credentials, which must not end up in git.
 	project := compose.Project{Name: name, SkipBuilds: true}
@@ -138,7 +139,10 @@ func readProject(ctx context.Context, name, dir string, composeFiles, dataDirs [
 	}
 	all := readFiles(dir, reads, isData)
 	redactSecrets(all, dir, secretFiles(dir, all, readOnly))
-	return renamePrimary(all, project.Files)
+	if all = renamePrimary(all, project.Files); !credentials.Searchable(all) {
+		return nil
+	}
+	return all
 }
 
 // renamePrimary renames the first Compose file to translate.ComposeFile. It returns nil if a

@@ -15,6 +15,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose/composetest"
+	"github.com/gitswarm/gitswarm/internal/migrate/credentials"
 	"github.com/gitswarm/gitswarm/internal/migrate/translate"
 )
 
@@ -71,6 +72,9 @@ func importProject(t *testing.T, dir, composeFile string, mounts map[string]stri
 		t.Fatal(err)
 	}
 	repository, err := translate.FromHost(found)
+	if err == nil {
+		err = credentials.Remove(&repository)
+	}
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -8,7 +9,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/moby/moby/api/types/mount"
+	"github.com/moby/moby/api/types/swarm"
+
 	"github.com/gitswarm/gitswarm/gitsync/compose"
+	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/migrate/translate"
 	"github.com/gitswarm/gitswarm/internal/util/envfile"
 )
@@ -61,6 +66,8 @@ func TestPasswordsReachContainersButNotGit(t *testing.T) {
 			web + "    environment: {<<: [*env], PASSWORD: *pw}\n" + db + "    environment: *env\n"},
 		"references": {".env": "HOST=db\nPW=hunter1", "compose.yaml": web + "    environment:\n" +
 			"      A: pg://u:${PW}@db\n      B: pg://u:hunter2@${HOST}\n      TOKEN: ${TOKEN:-hunter3}\n"},
+		"network share": {"compose.yaml": web + "    volumes: ['nas:/nas'] # was pg://u:hunter1@db\nvolumes:\n" +
+			"  nas: {driver_opts: {type: cifs, device: //nas/a, o: 'addr=nas,username=u,password=hunter2,ro'}}\n"},
 		"command": {"compose.yaml": web + "    command: serve --db 'pg://u:hunter@db'\n"},
 		"env files": {
 			"compose.yaml": web + "    env_file: web.conf\n" + db + "    env_file: [{path: db/.env}]\n",
@@ -109,11 +116,60 @@ func TestProjectWithoutPasswordsIsUnchanged(t *testing.T) {
 
 func TestFilesThatCannotReferToVariablesAreIgnored(t *testing.T) {
 	written, report := importProject(t, fileTree{
-		"compose.yaml": web + "    env_file: [{path: raw, format: raw}]\n    volumes: [./conf:/conf:ro]\n",
-		"raw":          "PW=hunter1\n", "conf/[a] b": "db pg://u:hunter2@db\n", "conf/site": "listen 80\n",
+		"compose.yaml": web + "    env_file: [{path: raw, format: raw}, conf/app]\n" +
+			"    volumes: [./conf:/conf:ro, ./.env:/app/.env:ro]\n",
+		".env": "PW=hunter3\n", "conf/app": "PW=hunter4\n",
+		"raw": "PW=hunter1\n", "conf/[a] b": "db pg://u:hunter2@db\n", "conf/site": "listen 80\n",
 	}.writeTemp(t), "compose.yaml", nil)
-	if files := staged(t, written); files["conf/site"] == "" || strings.Count(report, "secret encrypt") != 2 {
-		t.Errorf("git stages %q, want conf/site and two steps that encrypt; report:\n%s", files, report)
+	if files := staged(t, written); files["conf/site"] == "" || strings.Count(report, "secret encrypt") != 4 {
+		t.Errorf("git stages %q, want conf/site and four steps that encrypt; report:\n%s", files, report)
+	}
+}
+
+func TestUnparsableComposeFileIsNotCopied(t *testing.T) {
+	for _, rest := range []string{"    environment: {PW: hunter\n", "---\n" + web + "    environment: {PW: hunter}\n"} {
+		written, report := importProject(t, fileTree{"compose.yaml": web + rest}.writeTemp(t), "compose.yaml", nil)
+		if !strings.Contains(staged(t, written)["compose.yaml"], "nginx:running") {
+			t.Errorf("got files %q, want a reconstructed compose.yaml; report:\n%s", written, report)
+		}
+	}
+}
+
+func TestSwarmImportWritesPasswordsOnlyToAnIgnoredFile(t *testing.T) {
+	share := mount.Mount{Type: mount.TypeVolume, Source: "nas", Target: "/nas", VolumeOptions: &mount.VolumeOptions{
+		DriverConfig: &mount.Driver{Options: map[string]string{"o": "username=u,password=hunter"}},
+	}}
+	var from translate.Swarm
+	for _, name := range []string{"blog_a", "blog_b", "wiki_a"} {
+		var service swarm.Service
+		service.Spec.Name, service.Spec.Labels = name, map[string]string{"com.docker.stack.namespace": name[:4]}
+		service.Spec.TaskTemplate.ContainerSpec = &swarm.ContainerSpec{
+			Image: "db", Env: []string{"PW=hunter$" + name, "TOKEN=hunter"}, Mounts: []mount.Mount{share},
+		}
+		from.Services = append(from.Services, service)
+	}
+	repository, err := translate.FromSwarm(from)
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	if err := finish(t.Context(), &cli.App{Stdout: io.Discard}, repository, dir, false); err != nil {
+		t.Fatal(err)
+	}
+	written := fileTree{}
+	for _, name := range []string{"README.md", "blog/.env", "blog/.gitignore", "blog/compose.yaml"} {
+		data, err := os.ReadFile(filepath.Join(dir, name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		written[name] = string(data)
+	}
+	if readme := staged(t, written)["README.md"]; strings.Contains(readme, "not set") {
+		t.Errorf("validation misses the variables:\n%s", readme)
+	}
+	const want = "B_PW=\"hunter$$blog_b\"\nPW=\"hunter$$blog_a\"\nTOKEN=\"hunter\"\n"
+	if got := written["blog/.env"]; got != want {
+		t.Errorf("got .env\n%s\nwant\n%s", got, want)
 	}
 }
 

@@ -12,13 +12,18 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync/sops"
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/migrate/credentials"
 	"github.com/gitswarm/gitswarm/internal/migrate/translate"
 )
 
-// finish validates repository, writes it to dir and prints the remaining manual steps.
+// finish removes the credentials from repository, validates it, writes it to dir and prints the
+// remaining manual steps.
 func finish(ctx context.Context, a *cli.App, repository translate.Repository, dir string, overwrite bool) error {
 	if len(repository.Stacks) == 0 {
 		return errors.New("nothing to import: no stacks or Compose projects are running in Docker")
+	}
+	if err := credentials.Remove(&repository); err != nil {
+		return err
 	}
 	if err := validate(ctx, &repository); err != nil {
 		return fmt.Errorf("validate the generated files: %w", err)

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/tools/txtar"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose/composetest"
+	"github.com/gitswarm/gitswarm/internal/migrate/credentials"
 	"github.com/gitswarm/gitswarm/internal/migrate/translate"
 )
 
@@ -55,6 +56,9 @@ func TestGolden(t *testing.T) {
 			if len(host.Containers) > 0 {
 				host.Networks = from.Networks
 				written, err = translate.FromHost(host)
+			}
+			if err == nil {
+				err = credentials.Remove(&written)
 			}
 			if err != nil {
 				t.Fatal(err)

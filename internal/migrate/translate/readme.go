@@ -10,8 +10,8 @@ import (
 
 var shellSafe = regexp.MustCompile(`^[A-Za-z0-9_@%+=:,./-]+$`)
 
-// shellQuote quotes text for use as a shell argument, if necessary.
-func shellQuote(text string) string {
+// ShellQuote quotes text for use as a shell argument, if necessary.
+func ShellQuote(text string) string {
 	if shellSafe.MatchString(text) {
 		return text
 	}

@@ -16,6 +16,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose"
+	"github.com/gitswarm/gitswarm/internal/migrate/credentials"
 	"github.com/gitswarm/gitswarm/internal/migrate/translate"
 	"github.com/gitswarm/gitswarm/internal/util/envfile"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -78,6 +79,9 @@ func TestStringsRoundTrip(t *testing.T) {
 			from.Services = append(from.Services, drawService(t, fmt.Sprintf("s%d", i)))
 		}
 		written, err := translate.FromSwarm(from)
+		if err == nil {
+			err = credentials.Remove(&written)
+		}
 		if err != nil {
 			t.Fatal(err)
 		}

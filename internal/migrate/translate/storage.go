@@ -138,14 +138,19 @@ func (t *translation) declareVolume(s *stack, service string, m mount.Mount) str
 	return key
 }
 
+// MountPassword matches the password in a network share's options. The groups are the text before the
+// password, and the password.
+var MountPassword = regexp.MustCompile(`((?:^|,)pass(?:word)?=)((?:[^,]|,,)+)`)
+
 // addCreateVolumeStep adds a manual step to create a volume that several stacks mount but none
 // owns.
 func (t *translation) addCreateVolumeStep(m mount.Mount) {
-	command := "gitswarm volume create " + shellQuote(m.Source)
+	command := "gitswarm volume create " + ShellQuote(m.Source)
 	if m.VolumeOptions != nil && m.VolumeOptions.DriverConfig != nil {
 		options := m.VolumeOptions.DriverConfig.Options
 		for _, name := range slices.Sorted(maps.Keys(options)) {
-			command += " --opt " + shellQuote(name+"="+options[name])
+			option := name + "=" + MountPassword.ReplaceAllString(options[name], "${1}PASSWORD") // the README is in git
+			command += " --opt " + ShellQuote(MountPassword.ReplaceAllString(option, "${1}PASSWORD"))
 		}
 	}
 	t.step("volumes shared by several stacks", command)
@@ -216,7 +221,7 @@ func (t *translation) secrets(s *stack, name string, from []*swarm.SecretReferen
 			if value := t.from.Values[ref.SecretID]; value != nil {
 				stored = fileDef{File: s.addFile(s.fileName(key, "")+".age", value)}
 			} else {
-				t.step("secrets, which cannot be exported from Docker", "gitswarm secret set "+shellQuote(ref.SecretName)+" < FILE")
+				t.step("secrets, which cannot be exported from Docker", "gitswarm secret set "+ShellQuote(ref.SecretName)+" < FILE")
 			}
 			if secret.Spec.Templating != nil {
 				stored.TemplateDriver = secret.Spec.Templating.Name

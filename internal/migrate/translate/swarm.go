@@ -97,15 +97,15 @@ func (t *translation) step(reason, command string) {
 // nodes adds manual steps that restore node labels and availability.
 func (t *translation) nodes() {
 	for _, n := range t.from.Nodes {
-		args := []string{"gitswarm", "node", "label", shellQuote(n.Description.Hostname)}
+		args := []string{"gitswarm", "node", "label", ShellQuote(n.Description.Hostname)}
 		for _, name := range sortedKeys(n.Spec.Labels) {
-			args = append(args, shellQuote(name+"="+n.Spec.Labels[name]))
+			args = append(args, ShellQuote(name+"="+n.Spec.Labels[name]))
 		}
 		if len(n.Spec.Labels) > 0 {
 			t.step("node labels", strings.Join(args, " "))
 		}
 		if verb := map[swarm.NodeAvailability]string{swarm.NodeAvailabilityDrain: "drain", swarm.NodeAvailabilityPause: "pause"}[n.Spec.Availability]; verb != "" {
-			t.step("nodes that are drained or paused", "gitswarm node "+verb+" "+shellQuote(n.Description.Hostname))
+			t.step("nodes that are drained or paused", "gitswarm node "+verb+" "+ShellQuote(n.Description.Hostname))
 		}
 	}
 }
@@ -113,7 +113,8 @@ func (t *translation) nodes() {
 // stack generates the directory of one stack.
 func (t *translation) stack(s *stack) error {
 	if files := t.originals[s.dockerName]; len(files) > 0 {
-		return t.copyOriginals(s, files)
+		t.copyOriginals(s, files)
+		return nil
 	}
 	if dir := s.dir(); dir != s.name {
 		s.file.Name = s.name
@@ -159,51 +160,41 @@ func (t *translation) stack(s *stack) error {
 	for _, host := range registries(images) {
 		t.step("registry credentials, if required", "gitswarm registry login "+host+" -u USER")
 	}
-	c := &credentials{moved: map[string]string{}}
-	data, err := s.file.write(c)
+	data, err := s.file.write()
 	if err != nil {
 		return err
 	}
-	files := map[string]File{ComposeFile: {Data: data}}
-	for name, content := range s.files {
-		files[name] = File{Data: content}
+	t.to.Files = append(t.to.Files, File{Path: path.Join(s.dir(), ComposeFile), Data: data, Generated: true})
+	for _, name := range sortedKeys(s.files) {
+		t.to.Files = append(t.to.Files, File{Path: path.Join(s.dir(), name), Data: s.files[name]})
 	}
-	t.addFiles(s, files, c, nil)
 	return nil
 }
 
 var hasNameKey = regexp.MustCompile(`(?m)^name:`)
 
 // copyOriginals adds the stack's original files to the repository. Secrets are never copied in
-// plaintext, and credentials are moved to DotEnv.
-func (t *translation) copyOriginals(s *stack, files []File) error {
+// plaintext.
+func (t *translation) copyOriginals(s *stack, files []File) {
 	t.to.Stacks = append(t.to.Stacks, s.name)
 	t.to.stackByDir[s.dir()] = s.name
 	t.noteDataDirs(s, files)
-	copied := map[string]File{}
 	for _, file := range files {
 		if s.dir() != s.name && file.Path == ComposeFile && !hasNameKey.Match(file.Data) {
 			file.Data = fmt.Appendf(bytes.TrimRight(file.Data, "\n"), "\n\nname: %s\n", s.name)
 		}
-		name := file.Path
-		file.Path = path.Join(s.dir(), name)
+		file.Path = path.Join(s.dir(), file.Path)
 		if file.Secret != "" {
 			t.step("secrets, which are not copied in plaintext; encrypt them from this directory",
-				"mkdir -p "+shellQuote(path.Dir(file.Path))+" && age -r $(gitswarm secret recipient) "+shellQuote(file.Secret)+" > "+shellQuote(file.Path))
+				"mkdir -p "+ShellQuote(path.Dir(file.Path))+" && age -r $(gitswarm secret recipient) "+ShellQuote(file.Secret)+" > "+ShellQuote(file.Path))
 			continue
 		}
 		if file.ReadError != "" {
 			t.note(s, "%s is not copied: %s. Add the file manually", file.Path, file.ReadError)
 			continue
 		}
-		copied[name] = file
+		t.to.Files = append(t.to.Files, file)
 	}
-	p, err := moveFromProject(copied)
-	if err != nil {
-		return err
-	}
-	t.addFiles(s, copied, &p.credentials, p.envFiles)
-	return nil
 }
 
 // noteDataDirs adds a note for each bind-mounted directory in the project whose data is not copied.
@@ -213,7 +204,7 @@ func (t *translation) noteDataDirs(s *stack, files []File) {
 		for _, m := range spec.Mounts {
 			rel, ok := strings.CutPrefix(m.Source, spec.Labels[LabelWorkingDir]+"/")
 			if ok && m.Type == mount.TypeBind && !slices.ContainsFunc(files, func(f File) bool { return f.Path == rel || strings.HasPrefix(f.Path, rel+"/") }) {
-				t.note(s, "./%s contains data and was not copied. Migrate it with `gitswarm import move %s`, or the stack will start with an empty volume there", rel, shellQuote(s.dockerName))
+				t.note(s, "./%s contains data and was not copied. Migrate it with `gitswarm import move %s`, or the stack will start with an empty volume there", rel, ShellQuote(s.dockerName))
 			}
 		}
 	}

@@ -34,6 +34,7 @@ type File struct {
 	Data      []byte
 	Secret    string // host path, if the file is a secret; Data is then empty
 	ReadError string // why the file could not be read, if it is not a secret
+	Generated bool   // it is a Compose file that was not copied, and refers to no variables
 
 	Executable fs.FileMode // the execute bits of the file's mode
 }

@@ -24,11 +24,10 @@ var (
 )
 
 // write serializes the Compose file. Every $ is doubled so that strings survive variable
-// interpolation when the file is loaded. Credentials are moved to c.
-func (f *composeFile) write(c *credentials) ([]byte, error) {
+// interpolation when the file is loaded.
+func (f *composeFile) write() ([]byte, error) {
 	root := nodeOf(reflect.ValueOf(f))
 	applyStyle(root, "")
-	c.moveFromCompose(&document{root: root})
 	for _, r := range f.comments {
 		if key := findKey(root, r.path); key != nil {
 			key.HeadComment = strings.TrimPrefix(key.HeadComment+"\n# "+r.text, "\n")

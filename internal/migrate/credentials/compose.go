@@ -1,8 +1,11 @@
-package translate
+package credentials
 
 import (
+	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
+	"io"
 	"path"
 	"reflect"
 	"regexp"
@@ -13,6 +16,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose/inplace"
+	"github.com/gitswarm/gitswarm/internal/migrate/translate"
 	"github.com/gitswarm/gitswarm/internal/util/envfile"
 	"github.com/gitswarm/gitswarm/internal/util/fsutil/textfile"
 	"github.com/gitswarm/gitswarm/internal/util/interpolate"
@@ -21,9 +25,10 @@ import (
 
 // Patterns for the keys that lead to a scalar, joined with spaces. A list item has the key "-".
 var (
-	variableKey    = regexp.MustCompile(` (environment|args) \S+$|^x-\S+ [A-Z0-9_]+$`)
+	variableKey    = regexp.MustCompile(` (environment|args|driver_opts|logging options) \S+$|^x-\S+ [A-Z0-9_]+$`)
 	assignmentKey  = regexp.MustCompile(` (environment|args|labels) -$`)
 	composeFileKey = regexp.MustCompile(`^(x-gitswarm files( -)?|include -( path( -)?)?|services \S+ extends file)$`)
+	mountKey       = regexp.MustCompile(`^(services \S+ volumes -( source)?|configs \S+ file)$`)
 	envFileKey     = regexp.MustCompile(`^(services \S+|include -) env_file( -( path)?)?$`)
 )
 
@@ -83,18 +88,23 @@ func (d *document) apply(original []byte) ([]byte, error) {
 		reflect.DeepEqual(got, want) {
 		return text, nil
 	}
-	return encode(d.root)
+	return yaml.Dump(d.root, yaml.WithIndent(2))
 }
 
 // moveFromCompose replaces the credentials in a Compose file with references. A variable is judged by
 // its name and value, and any other scalar by its value.
-func (c *credentials) moveFromCompose(d *document) {
+func (p *project) moveFromCompose(d *document) {
 	d.walk(func(keys []string, node, _ *yaml.Node) {
 		at, prefix, text := strings.Join(keys, " "), "", node.Value
 		key := keys[len(keys)-1]
 		var number any
 		switch {
 		case node.Tag == "!!null" || node.Tag == "!reset":
+			return
+		case strings.HasSuffix(at, " driver_opts o"): // the other options must stay visible
+			if m := translate.MountPassword.FindStringSubmatch(text); m != nil && isCredential("PASSWORD", m[2]) {
+				d.set(node, strings.Replace(text, m[0], m[1]+p.move(keys[1], keys[1]+"_PASSWORD", m[2]), 1))
+			}
 			return
 		case assignmentKey.MatchString(at):
 			key, text, _ = strings.Cut(text, "=")
@@ -105,34 +115,41 @@ func (c *credentials) moveFromCompose(d *document) {
 			text = fmt.Sprint(number) // Compose passes 0x10 as 16
 		}
 		if isCredential("", text) || variableKey.MatchString(at) && isCredential(key, text) {
-			d.set(node, prefix+c.move(keys[min(1, len(keys)-1)], key, text))
+			d.set(node, prefix+p.move(keys[min(1, len(keys)-1)], key, text))
 		}
 	})
 }
 
-// A project is the original files of a Compose project, by their paths in it.
+// A project is the files of a stack, by their paths in its directory.
 type project struct {
-	credentials
-	files    map[string]File
-	dotEnv   map[string]string
-	docs     map[string]*document
-	envFiles map[string]bool
-	raw      map[string]bool          // env files with `format: raw`, which cannot refer to variables
-	passAll  map[*yaml.Node]*document // the places that say `env_file: .env`
+	files     map[string]translate.File
+	docs      map[string]*document
+	envFiles  map[string]bool
+	raw       map[string]bool          // env files with `format: raw`, which cannot refer to variables
+	passAll   map[*yaml.Node]*document // the places that say `env_file: .env`
+	mounts    []string                 // the files and directories that containers read
+	variables map[string]string        // of the original dotEnv
+
+	reserved []byte            // the user's own files; defining a name that they mention could change their meaning
+	moved    map[string]string // credentials by variable name, in Compose's interpolation syntax
 }
 
-// moveFromProject replaces the credentials in a project's Compose files and env files with references.
-func moveFromProject(files map[string]File) (*project, error) {
+// load parses a stack's Compose files.
+func load(files map[string]translate.File) (*project, error) {
 	p := &project{
-		credentials: credentials{moved: map[string]string{}}, files: files, docs: map[string]*document{},
-		envFiles: map[string]bool{}, raw: map[string]bool{}, passAll: map[*yaml.Node]*document{},
+		files: files, docs: map[string]*document{}, envFiles: map[string]bool{}, raw: map[string]bool{},
+		passAll: map[*yaml.Node]*document{}, moved: map[string]string{},
 	}
-	p.dotEnv, _ = envfile.Parse(DotEnv, files[DotEnv].Data) // validation reports the error
-	if err := p.open(ComposeFile); err != nil {
-		return nil, err
-	}
-	for _, name := range slices.Concat([]string{DotEnv}, sortedKeys(p.docs), sortedKeys(p.envFiles)) {
-		p.reserved = append(p.reserved, p.decode(name)...)
+	p.variables, _ = envfile.Parse(dotEnv, files[dotEnv].Data) // validation reports the error
+	return p, p.open(translate.ComposeFile)
+}
+
+// rewrite replaces the credentials in the Compose files and env files with references.
+func (p *project) rewrite() error {
+	for _, name := range slices.Concat(sortedKeys(p.docs), sortedKeys(p.envFiles)) {
+		if text := p.decode(name); !p.files[name].Generated {
+			p.reserved = append(p.reserved, text...)
+		}
 	}
 	for _, name := range sortedKeys(p.docs) {
 		p.moveFromCompose(p.docs[name])
@@ -140,69 +157,91 @@ func moveFromProject(files map[string]File) (*project, error) {
 	for _, name := range sortedKeys(p.envFiles) {
 		p.rewriteEnvFile(name)
 	}
-	if len(p.passAll) > 0 && (len(p.moved) > 0 || p.raw[DotEnv] && holdsCredentials(files[DotEnv].Data, true)) {
+	if len(p.passAll) > 0 && (len(p.moved) > 0 || p.raw[dotEnv] && holdsCredentials(p.files[dotEnv].Data, true)) {
 		p.splitDotEnv()
 	}
 	for name, doc := range p.docs {
-		text, err := doc.apply(files[name].Data)
+		text, err := doc.apply(p.files[name].Data)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", name, err)
+			return fmt.Errorf("%s: %w", name, err)
 		}
-		files[name] = File{Data: redactComments(text)}
+		p.setData(name, redactComments(text))
 	}
-	return p, nil
+	return nil
+}
+
+func (p *project) setData(name string, data []byte) {
+	file := p.files[name]
+	file.Data = data
+	p.files[name] = file
 }
 
 // decode converts a file to UTF-8 with Unix line endings, if it exists and is text, and returns it.
 func (p *project) decode(name string) []byte {
 	if text, err := textfile.Decode(p.files[name].Data); err == nil && len(text) > 0 {
-		p.files[name] = File{Data: text}
+		p.setData(name, text)
 	}
 	return p.files[name].Data
 }
 
 // open parses a Compose file and those that it refers to, and records their env files.
 func (p *project) open(name string) (err error) {
-	var parsed yaml.Node
-	if err := yaml.Unmarshal(p.decode(name), &parsed); err != nil {
-		return fmt.Errorf("search %s for passwords: %w", name, err)
-	}
-	if len(parsed.Content) == 0 {
+	var parsed, next yaml.Node
+	decoder := yaml.NewDecoder(bytes.NewReader(p.decode(name)))
+	if err := decoder.Decode(&parsed); errors.Is(err, io.EOF) {
 		return nil
+	} else if err != nil || !errors.Is(decoder.Decode(&next), io.EOF) {
+		return fmt.Errorf("%s is not a single valid YAML document", name)
 	}
 	doc := &document{root: parsed.Content[0]}
 	p.docs[name] = doc
 	doc.walk(func(keys []string, node, parent *yaml.Node) {
 		at := strings.Join(keys, " ")
+		if source, _, _ := strings.Cut(p.expand(node.Value), ":"); mountKey.MatchString(at) &&
+			(source != "" && keys[0] == "configs" || strings.HasPrefix(source, ".")) {
+			p.mounts = append(p.mounts, path.Join(path.Dir(name), source))
+		}
 		isEnv := envFileKey.MatchString(at)
 		if !isEnv && !composeFileKey.MatchString(at) {
 			return
 		}
-		target := p.resolve(name, node.Value)
+		target := p.resolve(name, p.expand(node.Value))
 		switch format := yamlnode.Lookup(parent, "format"); {
 		case target == "":
 		case isEnv:
 			p.envFiles[target], p.raw[target] = true, p.raw[target] || format != nil && format.Value == "raw"
-			if target == DotEnv && keys[0] == "services" {
+			if target == dotEnv && keys[0] == "services" {
 				p.passAll[node] = doc
 			}
 		case p.docs[target] == nil:
 			err = cmp.Or(err, p.open(target))
 		}
 	})
-	if own := path.Join(path.Dir(name), DotEnv); len(p.files[own].Data) > 0 { // an included project reads it
+	if own := path.Join(path.Dir(name), dotEnv); len(p.files[own].Data) > 0 { // an included project reads it
 		p.envFiles[own] = true
 	}
 	return err
 }
 
+// expand interpolates a path. It returns "" if a variable is not set.
+func (p *project) expand(text string) string {
+	text, _ = interpolate.Expand(text, func(name string) (string, bool) {
+		if value, set := p.variables[name]; set || name != "PWD" {
+			return value, set
+		}
+		return ".", true
+	})
+	return text
+}
+
+// isMounted reports whether a container reads the file itself, so that nothing would expand references in it.
+func (p *project) isMounted(name string) bool {
+	return slices.ContainsFunc(p.mounts, func(m string) bool { return m == "." || strings.HasPrefix(name+"/", m+"/") })
+}
+
 // resolve returns the file that a path in a Compose file refers to, or "". The path is relative to that
 // file or, in an override, to the project.
 func (p *project) resolve(from, text string) string {
-	text, _ = interpolate.Expand(text, func(name string) (string, bool) {
-		value, set := p.dotEnv[name]
-		return cmp.Or(value, map[string]string{"PWD": "."}[name]), set || name == "PWD"
-	})
 	for _, name := range []string{path.Join(path.Dir(from), text), path.Clean(text)} {
 		if _, found := p.files[name]; found {
 			return name
@@ -212,13 +251,13 @@ func (p *project) resolve(from, text string) string {
 }
 
 // rewriteEnvFile replaces the credentials in an env file. If that is impossible, it leaves the file
-// as it is, and addFiles keeps it out of git.
+// as it is, and ignore keeps it out of git.
 func (p *project) rewriteEnvFile(name string) {
-	if name == DotEnv || p.raw[name] {
+	if name == dotEnv || p.raw[name] || p.isMounted(name) {
 		return
 	}
-	if text, err := p.moveFromEnvFile(name, p.files[name].Data, p.dotEnv); err == nil {
-		p.files[name] = File{Data: text}
+	if text, err := p.moveFromEnvFile(name, p.files[name].Data); err == nil {
+		p.setData(name, text)
 	}
 }
 
@@ -229,7 +268,7 @@ func (p *project) splitDotEnv() {
 	for len(p.files[name].Data) > 0 {
 		name = "_" + name
 	}
-	p.files[name], p.envFiles[name], p.raw[name] = p.files[DotEnv], true, p.raw[DotEnv]
+	p.files[name], p.envFiles[name], p.raw[name] = p.files[dotEnv], true, p.raw[dotEnv]
 	p.rewriteEnvFile(name)
 	for node, doc := range p.passAll {
 		doc.set(node, path.Join(path.Dir(node.Value), name))
