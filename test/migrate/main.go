@@ -19,6 +19,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"syscall"
@@ -175,6 +176,25 @@ func (w *env) importAll() error {
 	if _, err := repo.Push("what the Swarm runs"); err != nil {
 		return err
 	}
+	if err := w.storeVariables(text); err != nil {
+		return err
+	}
 	_, err = w.gitswarm(first, "source", "add", "--repo", url)
 	return err
+}
+
+// storeVariables runs the `var import` steps of an import's report. Every database needs one, because
+// its password is not in git.
+func (w *env) storeVariables(report string) error {
+	steps := regexp.MustCompile(`(?m)^gitswarm var import (\S+) (\S+)`).FindAllStringSubmatch(report, -1)
+	if len(steps) == 0 {
+		return errors.New("the import's report has no step that stores the database passwords")
+	}
+	for _, step := range steps {
+		stack, file := step[1], filepath.Join(w.dir, step[2])
+		if _, err := w.gitswarm(w.cluster.Hosts[0], "var", "import", stack, file); err != nil {
+			return err
+		}
+	}
+	return nil
 }
