@@ -301,13 +301,13 @@ func TestEnvironmentKeyIsScopedToEnvironment(t *testing.T) {
 	must(t, err)
 	file := encryptFor(t, keys[0].Recipient, "only in production")
 
-	plaintext, err := keyholder.Open(t.Context(), "production", "password.age", []byte(file))
+	plaintext, err := keyholder.Open(t.Context(), secrets.Keyring{Environment: "production"}, "password.age", []byte(file))
 	must(t, err)
 	if string(plaintext) != "only in production" {
 		t.Errorf("plaintext = %q", plaintext)
 	}
 	for _, other := range []string{"", "staging"} {
-		if plaintext, err := keyholder.Open(t.Context(), other, "password.age", []byte(file)); err == nil {
+		if plaintext, err := keyholder.Open(t.Context(), secrets.Keyring{Environment: other}, "password.age", []byte(file)); err == nil {
 			t.Errorf("environment %q decrypted the file: %q", other, plaintext)
 		}
 	}

@@ -19,7 +19,7 @@ func TestPreStartOutputIsBoundedRedactedAndKeepsTheError(t *testing.T) {
 	tail.add(swarm.LogLine{Text: []byte("very-"), Part: true})
 	tail.add(swarm.LogLine{Text: []byte("no such column"), Stderr: true})
 	tail.add(swarm.LogLine{Text: []byte("secret" + long)})
-	text := shortenOutput(new(redact.Redactor).With(secretsOf(spec, nil)).String(tail.text))
+	text := shortenOutput(new(redact.Redactor).With(redact.ValuesOf(spec, nil)).String(tail.text))
 	if len(text) > swarm.MaxPreStartOutput || !strings.Contains(text, "\nno such column\n"+secretspec.Redacted) {
 		t.Errorf("output:\n%s", text)
 	}

@@ -71,6 +71,11 @@ func (c *fakeManager) DropToken(_ context.Context, id, by string) error {
 	return nil
 }
 
+func (c *fakeManager) LogOut(_ context.Context, tokens []string, session swarm.Session) error {
+	c.do(store.Command{LogOut: &store.LogOut{Tokens: tokens, Session: session}})
+	return nil
+}
+
 func (c *fakeManager) JoinToken(_ context.Context, role string, rotate bool, by string) (string, error) {
 	cluster, _ := c.store.View().Cluster()
 	if rotate {

@@ -31,7 +31,7 @@ func TestRestoreNamesItsLossByTheTimeOfTheData(t *testing.T) {
 		"of unknown age":            {RestorePlan{Copy: copyOf("found"), Replaces: "m1"}, "the restore replaces any current data of shop/data"},
 	} {
 		test.plan.Volume = "shop/data"
-		lines, got := test.plan.Describe("would restore", false, now), ""
+		lines, got := test.plan.Describe("would restore", now), ""
 		if at := slices.IndexFunc(lines, func(s Statement) bool { return s.Kind == StatementLoss }); at >= 0 {
 			got = lines[at].Text
 		}

@@ -20,6 +20,7 @@ func commandsByOperation() map[string][]string {
 	return map[string][]string{
 		"status": {"status"}, "get-stack": nil, "list-stacks": nil, "list-services": nil, "wait": {"status --wait"}, "version": {"version"},
 		"list-tasks": {"ps", "node ps"}, "logs": {"logs"}, "stats": {"stats"}, "inspect": {"inspect"}, "history": {"stack history"}, "diff": {"stack history --diff"}, "events": {"events"}, "live": {"ui"},
+		"log-in": nil, "log-out": nil,
 		"get-change": {"ui"}, "describe-plan": {"approve --dry-run"},
 		"list-sources": {"source ls"}, "get-source": {"source inspect"},
 		"stack-resources": nil, "stack-usage": {"stats --since"}, "node-usage": {"stats --since"},

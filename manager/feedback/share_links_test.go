@@ -42,20 +42,6 @@ func TestShareLinksAreRevokedWhenTheRepositoryBecomesPublic(t *testing.T) {
 	})
 }
 
-func TestPublicAccessToAPrivateRepositoryRevokesItsLinks(t *testing.T) {
-	for _, readable := range []string{"/comments", "/status"} {
-		run(t, func(t *testing.T, h *harness) {
-			h.forge.SetVisibility("private")
-			h.startReview(withPreviews)
-			equal(t, "link", h.forge.Target("a1", previewStatus).URL, shareLink)
-			h.forge.AllowAnonymous(readable)
-			advance(2 * listInterval)
-			h.wantCalls("Link revoke", "Link revoke pr-7")
-			h.wantNoShareLink()
-		})
-	}
-}
-
 func TestLinkIsRevokedEvenIfItsPostSeemedToFail(t *testing.T) {
 	run(t, func(t *testing.T, h *harness) {
 		h.forge.SetVisibility("private")

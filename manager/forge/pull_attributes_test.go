@@ -50,40 +50,14 @@ func TestOnlyPrivateRepositoriesArePrivate(t *testing.T) {
 	forEachForge(t, func(t *testing.T, forge *forgetest.Forge, repository *Repository) {
 		for _, visibility := range []string{"private", "internal", "public"} {
 			forge.SetVisibility(visibility)
-			if private, err := repository.IsPrivate(t.Context(), PullRequest{Number: 1, Commit: "c1"}); err != nil || private != (visibility == "private") {
+			if private, err := repository.IsPrivate(t.Context()); err != nil || private != (visibility == "private" && !repository.kind.hasPublicAccess) {
 				t.Errorf("%s repository: private = %t, %v", visibility, private, err)
 			}
 		}
 	})
 	for _, body := range []string{`[]`, `{}`, `null`, `<html>`, `{"private": true, "visibility": 1}`} {
-		if private, err := respondWith(t, "gitea", body).IsPrivate(t.Context(), PullRequest{Number: 1, Commit: "c1"}); err != nil || private {
+		if private, err := respondWith(t, "forgejo", body).IsPrivate(t.Context()); err != nil || private {
 			t.Errorf("response %s: private = %t, %v", body, private, err)
-		}
-	}
-}
-
-func TestPublicAccessIsJudgedByTheResponseWithoutAToken(t *testing.T) {
-	for _, c := range []struct {
-		status         int
-		contentType    string
-		private, known bool
-	}{
-		{http.StatusOK, "application/json", false, true},
-		{http.StatusOK, "text/html", true, true},               // the login page of a proxy
-		{http.StatusForbidden, "application/json", true, true}, // REQUIRE_SIGNIN_VIEW
-		{http.StatusBadGateway, "text/html", false, false},
-	} {
-		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if r.Header.Get("Authorization") == "" {
-				w.Header().Set("Content-Type", c.contentType)
-				w.WriteHeader(c.status)
-			}
-			_, _ = io.WriteString(w, `{"private": true}`)
-		}))
-		t.Cleanup(server.Close)
-		private, err := newRepository(t, server, "gitea").IsPrivate(t.Context(), PullRequest{Number: 1, Commit: "c1"})
-		if private != c.private || (err == nil) != c.known {
-			t.Errorf("status %d with %s: private = %t, %v", c.status, c.contentType, private, err)
 		}
 	}
 }

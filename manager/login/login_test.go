@@ -105,14 +105,14 @@ func TestSessionEndsOnTimeoutOrRuleRemoval(t *testing.T) {
 		t.Errorf("after the idle timeout: got role %q, want none", got)
 	}
 	current := text
-	for elapsed := time.Duration(0); elapsed < maxSessionAge; elapsed += renewInterval {
+	for elapsed := time.Duration(0); elapsed < swarm.SessionAge; elapsed += renewInterval {
 		next := m.Renew(current, now.Add(elapsed))
 		if next == "" || next == current {
 			t.Fatalf("session was not renewed after %v", elapsed)
 		}
 		current = next
 	}
-	if role(current, maxSessionAge-time.Minute) != swarm.UserOperator || role(current, maxSessionAge+time.Minute) != "" || m.Renew(current, now.Add(maxSessionAge+time.Minute)) != "" {
+	if role(current, swarm.SessionAge-time.Minute) != swarm.UserOperator || role(current, swarm.SessionAge+time.Minute) != "" || m.Renew(current, now.Add(swarm.SessionAge+time.Minute)) != "" {
 		t.Error("a renewed session must last 12 hours and no longer")
 	}
 

@@ -12,17 +12,17 @@ import (
 	"testing"
 )
 
-// fakeAPI returns a control API stub that accepts only the token "good" and stores the last request
+// fakeAPI returns a control API stub that accepts only the token "good" and its session, and stores the last request
 // in seen.
 func fakeAPI(seen *http.Request) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		*seen = *r
-		if r.Header.Get("Authorization") != "Bearer good" {
+		if !slices.Contains([]string{"Bearer good", "Bearer session"}, r.Header.Get("Authorization")) {
 			w.WriteHeader(http.StatusUnauthorized)
 			_, _ = w.Write([]byte(`{"detail":"the token is unknown"}`))
 			return
 		}
-		_, _ = w.Write([]byte(`{}`))
+		_, _ = w.Write([]byte(`{"session": "session"}`))
 	})
 }
 
@@ -124,6 +124,9 @@ func TestLoginSetsHTTPOnlySessionCookie(t *testing.T) {
 	cookie := resp.Cookies()[0]
 	if !cookie.HttpOnly || !cookie.Secure || cookie.SameSite != http.SameSiteStrictMode || cookie.Domain != "" {
 		t.Errorf("cookie = %s, want HttpOnly, Secure, SameSite=Strict and no Domain", cookie)
+	}
+	if cookie.Value != "session" {
+		t.Errorf("the cookie holds %q instead of the session", cookie.Value)
 	}
 	with := map[string]string{"Cookie": cookie.Name + "=" + cookie.Value, "Sec-Fetch-Site": "same-origin"}
 	if resp := doRequest(site, "GET", "/v1/status", "", with); resp.StatusCode != http.StatusOK || seen.Header.Get("Cookie") != "" {

@@ -101,7 +101,7 @@ func TestTicketIsIssuedOnlyForAURLOfThePreview(t *testing.T) {
 		h.startServed("pr-1")
 		h.startServed("pr-2")
 		for _, page := range []string{"https://pr-1.shop.org/a?b", "https://ana.pr-1.shop.org:8443", "http://pr-1.shop.org"} {
-			login, err := h.OpenPreview(t.Context(), "infra", "pr-1", page)
+			login, err := h.OpenPreview(t.Context(), "infra", "pr-1", page, previewauth.Login{Until: time.Now().Add(previewauth.SessionTTL)})
 			must(t, err)
 			equal(t, "the ticket for "+page+" admits", h.admits("pr-1", login), true)
 			equal(t, "it is sent with TLS", strings.HasPrefix(login, "https://"), true)
@@ -112,7 +112,7 @@ func TestTicketIsIssuedOnlyForAURLOfThePreview(t *testing.T) {
 			"https://pr-2.shop.org/", "https://shop.org/", "//pr-1.shop.org/", "https://pr-1.shop.org.example.net/",
 			"https://pr-1.shop.org@example.net/", `https://example.net\.pr-1.shop.org/`, "javascript://pr-1.shop.org/%0Aalert(1)", "",
 		} {
-			_, err := h.OpenPreview(t.Context(), "infra", "pr-1", page)
+			_, err := h.OpenPreview(t.Context(), "infra", "pr-1", page, previewauth.Login{Until: time.Now().Add(previewauth.SessionTTL)})
 			wantError(t, err, "does not serve this URL")
 		}
 	})

@@ -127,7 +127,7 @@ func TestFileOpensOnlyInItsEnvironment(t *testing.T) {
 				}
 			}
 			data := f.encrypt("hunter2", f.key(tt.encryptedFor))
-			check(tt.open)(f.Open(f.Context(), tt.openedIn, "db.age", data))
+			check(tt.open)(f.Open(f.Context(), Keyring{Environment: tt.openedIn}, "db.age", data))
 			check(tt.openWith)(f.OpenWith(f.Context(), tt.openedIn, "db.age", data))
 		}
 	})
@@ -137,7 +137,7 @@ func TestKeyThatCannotBeStoredIsNotReturned(t *testing.T) {
 	withFixture(t, func(f *fixture) {
 		_, err := f.Keys(f.canceled(), "")
 		wantError(f.T, err, "generate age key")
-		_, err = f.Open(f.canceled(), "", "db.age", nil)
+		_, err = f.Open(f.canceled(), Keyring{}, "db.age", nil)
 		wantError(f.T, err, "generate age key")
 		_, err = f.Recipients(f.canceled(), "")
 		wantError(f.T, err, "generate age key")
@@ -151,7 +151,7 @@ func TestCorruptKeyIsReported(t *testing.T) {
 	withFixture(t, func(f *fixture) {
 		data := f.encrypt("hunter2", f.key(""))
 		f.do(store.Command{PutAgeKey: &store.AgeKey{Recipient: "age1broken", Secret: "garbage"}})
-		_, err := f.Open(f.Context(), "", "db.age", data)
+		_, err := f.Open(f.Context(), Keyring{}, "db.age", data)
 		wantError(f.T, err, "parse key for age1broken")
 		_, err = f.Recipients(f.Context(), "")
 		wantError(f.T, err, "parse key for age1broken")
@@ -195,7 +195,7 @@ func TestOldKeyListsFilesThatNeedIt(t *testing.T) {
 				listed = append(listed, fmt.Sprint(r.Recipient, r.Files, r.Environment))
 			}
 			f.want("recipients", listed, []string{current + "[]" + environment, old + want + environment})
-			plain, err := f.Open(f.Context(), environment, "old.age", file)
+			plain, err := f.Open(f.Context(), Keyring{Environment: environment}, "old.age", file)
 			must(f.T, err)
 			f.want("file of the old key", string(plain), "hunter2")
 		})

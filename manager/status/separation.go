@@ -18,7 +18,7 @@ var (
 	codeNetworkPlaintext = define(Definition{
 		Code: "network-plaintext", Kind: "WARN", Severity: Info,
 		Meaning: "Containers' traffic crosses the network between nodes unencrypted, although no setting asks for that.",
-		Remedy:  "[Encrypt the networks](../concepts/networking.md#encryption), or set `encrypt: false` on them.",
+		Remedy:  "Run the suggested command, which pauses their traffic briefly, or set `x-gitswarm: {encrypt: false}` on the networks.",
 	})
 )
 

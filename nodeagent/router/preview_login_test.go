@@ -244,7 +244,7 @@ func TestSingleSignOnSendsOnlyBrowsersToTheWebUI(t *testing.T) {
 	v.want("GET "+origin, navigation+"\nAuthorization: Basic YXBwOnVzZXI=", "Location: https://ui.org/") // the application's own
 	v.want("GET "+origin, "", "status 401", "Basic realm")
 	v.want("GET "+origin+"/.gitswarm/login", navigation, "status 401", "Basic realm")
-	ticket := keyOf("pr-2").Ticket(otherPreviewHost, time.Now(), time.Now().Add(time.Hour))
+	ticket := keyOf("pr-2").Ticket(otherPreviewHost, time.Now(), previewauth.Login{Until: time.Now().Add(time.Hour)})
 	v.want("GET "+previewauth.LoginURL(origin, ticket, "/a?b"), navigation, "echo "+otherPreviewHost+"/a?b\n", "!"+ticket)
 }
 

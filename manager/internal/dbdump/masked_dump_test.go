@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/gitswarm/gitswarm/manager/internal/dbdump"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // subscription names a socket that does not exist, and has address as its password.
@@ -88,6 +89,49 @@ func TestSubscriptionsInAnotherStacksFilesAreDisabled(t *testing.T) {
 			if !strings.HasSuffix(got, "\t"+want) {
 				t.Errorf("query returned %q and error %v", got, err)
 			}
+		})
+	}
+}
+
+func TestSeedHasNoCredentialsAndNoDatabaseThatTheMaskDidNotUse(t *testing.T) {
+	const person = "CREATE TABLE person (email varchar(99)); INSERT INTO person VALUES "
+	mysql := struct{ schema, mask, hash string }{
+		"CREATE DATABASE other; USE other;" + person + "('" + address + "'); CREATE DATABASE seen; USE seen;" + person + "('kept');" +
+			"CREATE USER reporting IDENTIFIED BY 'a';",
+		"UPDATE seen.person SET email = email", "667F407DE7C6AD07358FA38DAED7828A72014B4E",
+	}
+	for name, c := range map[string]struct{ schema, mask, hash string }{
+		"postgres": {
+			"CREATE ROLE reporting LOGIN PASSWORD 'a'; CREATE FOREIGN DATA WRAPPER w; CREATE SERVER s FOREIGN DATA WRAPPER w OPTIONS (api_key '" + address + "');" +
+				"CREATE USER MAPPING FOR PUBLIC SERVER s OPTIONS (password '" + address + "'); CREATE DATABASE other; CREATE DATABASE seen;\n" +
+				"\\c other\n" + person + "('" + address + "');\n\\c seen\n" + person + "('kept');",
+			"\\c seen\nUPDATE person SET email = email", "SCRAM-SHA-256",
+		},
+		"mariadb": mysql,
+		"mysql 9": mysql,
+		"redis":   {"SELECT 1\nSET a " + address + "\nSELECT 2\nSET a kept", "SELECT 2\nGET a", address},
+		"mongodb": {
+			"db.getSiblingDB('other').person.insertOne({email: '" + address + "'}); db.getSiblingDB('seen').person.insertOne({email: 'kept'});" +
+				"db.createUser({user: 'reporting', pwd: 'a', roles: []})",
+			"db.getSiblingDB('seen').person.find()", address,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			env := dbdump.ScrubEnv(servers[name].kind, &swarm.MaskPolicy{Input: []byte(c.mask)})
+			server := newContainer(t, servers[name].with(append(env, dbdump.MaskedEnv)...), oldPassword)
+			_, err := server.exec([]byte(c.schema), dbdump.Mask(server.kind)...)
+			must(t, err)
+			_, err = server.exec(nil, dbdump.Scrub(server.kind)...)
+			must(t, err)
+			dump, err := server.dump()
+			must(t, err)
+			for text, want := range map[string]bool{address: false, c.hash: false, "kept": true} {
+				if bytes.Contains(dump, []byte(text)) != want {
+					t.Errorf("the dump has %s: %t", text, !want)
+				}
+			}
+			must(t, newContainer(t, servers[name], newPassword).restore(dump))
 		})
 	}
 }
