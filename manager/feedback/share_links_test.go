@@ -1,6 +1,7 @@
 package feedback
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/gitswarm/gitswarm/manager/forge/forgetest"
@@ -15,11 +16,14 @@ func (h *harness) wantNoShareLink() {
 	equal(h.t, "link", h.forge.Target("a1", previewStatus).URL, previewURL)
 }
 
+// Gitea gets no links.
+var onForgejo = strings.Replace(withPreviews, "gitea", "forgejo", 1)
+
 func TestOnlyPrivateRepositoriesGetShareLinks(t *testing.T) {
 	for _, visibility := range []string{"public", "internal"} {
 		run(t, func(t *testing.T, h *harness) {
 			h.forge.SetVisibility(visibility)
-			h.startReview(withPreviews)
+			h.startReview(onForgejo)
 			h.wantNoShareLink()
 			h.wantCalls("Link")
 		})
@@ -28,8 +32,9 @@ func TestOnlyPrivateRepositoriesGetShareLinks(t *testing.T) {
 
 func TestShareLinksAreRevokedWhenTheRepositoryBecomesPublic(t *testing.T) {
 	run(t, func(t *testing.T, h *harness) {
+		h.forge.Kind = "forgejo"
 		h.forge.SetVisibility("private")
-		stop := h.startReview(withPreviews)
+		stop := h.startReview(onForgejo)
 		advance(2 * listInterval)
 		h.wantComment(7, 0, "["+previewURL+"]("+shareLink+")")
 		equal(t, "link", h.forge.Target("a1", previewStatus).URL, shareLink)
@@ -44,9 +49,10 @@ func TestShareLinksAreRevokedWhenTheRepositoryBecomesPublic(t *testing.T) {
 
 func TestLinkIsRevokedEvenIfItsPostSeemedToFail(t *testing.T) {
 	run(t, func(t *testing.T, h *harness) {
+		h.forge.Kind = "forgejo"
 		h.forge.SetVisibility("private")
 		h.forge.Lose(2)
-		h.startReview(withPreviews)
+		h.startReview(onForgejo)
 		h.forge.SetVisibility("public")
 		h.webhook()
 		h.wantCalls("Link revoke", "Link revoke pr-7")
@@ -55,8 +61,9 @@ func TestLinkIsRevokedEvenIfItsPostSeemedToFail(t *testing.T) {
 
 func TestUnknownVisibilityNeitherPostsNorRevokesLinks(t *testing.T) {
 	run(t, func(t *testing.T, h *harness) {
+		h.forge.Kind = "forgejo"
 		h.forge.SetVisibility("private")
-		h.startReview(withPreviews)
+		h.startReview(onForgejo)
 		h.fail("HTTP GET\n", errInjected)
 		h.webhook()
 		h.finishPreview(swarm.PhaseHealthy)
@@ -68,6 +75,7 @@ func TestUnknownVisibilityNeitherPostsNorRevokesLinks(t *testing.T) {
 
 func TestClosingRevokesTheLinkOfAPreviewThatStays(t *testing.T) {
 	run(t, func(t *testing.T, h *harness) {
+		h.forge.Kind = "forgejo"
 		h.forge.SetVisibility("private")
 		h.startReview(withComments)
 		h.applyFromCI("a1")

@@ -170,16 +170,15 @@ func TestBranchProtectionOnGiteaRequiresAWorkingPreview(t *testing.T) {
 	g.openPull("feature", "WIP: a change")
 	g.comment(1, "it is a draft")
 	g.call(http.MethodPatch, "/pulls/1", map[string]string{"title": "A change"}, nil)
-	link := regexp.MustCompile(`http\S+`).FindString(g.statuses(first, "gitswarm-preview success pr-1: deployed", "token="))
-	g.comment(1, "It serves `"+first[:7]+"`.", link)
-	g.until("the status's link logs a reviewer in", func() bool { return g.admits(link) })
+	posted := g.statuses(first, "gitswarm-preview success pr-1: deployed") + g.comment(1, "It serves `"+first[:7]+"`.")
+	shared, err := g.command(t.Context(), "preview", "share", "pr-1").Output()
+	must(t, err)
+	g.until("a share link logs a reviewer in", func() bool { return g.admits(regexp.MustCompile(`http\S+`).FindString(string(shared))) })
 
-	g.call(http.MethodPatch, "", map[string]any{"private": false}, nil)
 	broken := g.commitTo("feature", shopAt("v2", `, entrypoint: [/missing]`))
-	if text := g.statuses(broken, "gitswarm-preview failure") + g.comment(1, "failed", "It serves `"+first[:7]+"`, not"); strings.Contains(text, "token=") {
-		t.Errorf("a public repository shows a credential:\n%s", text)
+	if text := posted + g.statuses(broken, "gitswarm-preview failure") + g.comment(1, "failed", "It serves `"+first[:7]+"`, not"); strings.Contains(text, "token=") {
+		t.Errorf("Gitea, which may show it to all its users, got a credential:\n%s", text)
 	}
-	g.until("the posted link is refused", func() bool { return !g.admits(link) })
 	if err := g.merge(1); err == nil || !strings.Contains(err.Error(), "status checks") {
 		t.Fatalf("merge of a broken preview: %v, want a refusal for its status", err)
 	}

@@ -33,7 +33,6 @@ type Forge struct {
 	statuses      map[string][]Said    // keyed by commit, oldest first
 	targets       map[[2]string]Target // of the newest status, keyed by commit and context
 	visibility    string               // set by SetVisibility
-	publicPaths   []string             // set by AllowAnonymous
 	missingCommit string               // set by Forget
 
 	requests      []string
@@ -87,13 +86,6 @@ func (f *Forge) SetVisibility(visibility string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.visibility = visibility
-}
-
-// AllowAnonymous lets requests without a token read the paths with a suffix, as Gitea's "Public Access" does.
-func (f *Forge) AllowAnonymous(suffix string) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.publicPaths = append(f.publicPaths, suffix)
 }
 
 // Comment adds a comment as another user and returns its ID.
@@ -229,9 +221,7 @@ func (f *Forge) repository() string {
 // effect.
 func (f *Forge) reject(w http.ResponseWriter, r *http.Request) bool {
 	authorization := map[string]string{"github": "Bearer ", "gitlab": "Bearer ", "gitea": "token ", "forgejo": "token "}[f.Kind] + Token
-	public := r.Method == http.MethodGet && r.Header.Get("Authorization") == "" &&
-		slices.ContainsFunc(f.publicPaths, func(suffix string) bool { return strings.HasSuffix(r.URL.Path, suffix) })
-	if !public && r.Header.Get("Authorization") != authorization || r.UserAgent() == "" {
+	if r.Header.Get("Authorization") != authorization || r.UserAgent() == "" {
 		writeJSON(w, http.StatusNotFound, errorBody("Not Found"))
 		return true
 	}

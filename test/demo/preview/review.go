@@ -37,7 +37,7 @@ type review struct {
 	password, link string
 }
 
-// reviewInBrowser lets a reviewer in by the comment's link, by the password and by single sign-on.
+// reviewInBrowser lets a reviewer in by a share link, by the password and by single sign-on.
 func (s *stage) reviewInBrowser(ctx context.Context) (err error) {
 	s.Say("act 5: in a private repository, a reviewer without the CLI opens a preview with two domains")
 	if err := s.forge.Call(ctx, http.MethodPatch, s.forge.RepoPath(""), map[string]bool{"private": true}, nil); err != nil {
@@ -49,7 +49,7 @@ func (s *stage) reviewInBrowser(ctx context.Context) (err error) {
 	}
 	r.name = fmt.Sprintf("pr-%d", r.number)
 	r.url = "https://" + r.name + ".portal.example.org"
-	if err := s.waitForComment(ctx, r.number, "the comment has a share link", "The preview is running", "/.gitswarm/login?token="); err != nil {
+	if err := s.waitForComment(ctx, r.number, "the comment has the URL", "The preview is running"); err != nil {
 		return err
 	}
 	var preview control.Preview
@@ -66,16 +66,9 @@ func (s *stage) reviewInBrowser(ctx context.Context) (err error) {
 }
 
 func (r *review) byLink(ctx context.Context, b *browser) error {
-	password := rand.Text()
-	if err := r.forge.SetPassword(ctx, gitea.User, password); err != nil {
-		return err
-	}
-	pull := fmt.Sprintf("%s/pulls/%d", r.forge.Repository(), r.number)
 	return inOrder(
-		func() error { return b.open(r.forge.URL+"/user/login", "Password") },
-		func() error { return b.signIn(password, "stacks") },
-		func() error { return b.open(pull, "The preview is running") },
-		func() error { return b.click(r.url, portalDone) },
+		func() error { return r.share(ctx) },
+		func() error { return b.open(r.link, portalDone) },
 		func() error { return r.checkPortal(b) },
 		func() error { return r.addDomain(b) },
 		func() error { return r.expireAndRevoke(ctx, b) },
@@ -94,12 +87,14 @@ func (r *review) addDomain(b *browser) error {
 	return b.open("https://"+r.name+".manual.example.com/echo", "echo of GET")
 }
 
+func (r *review) share(ctx context.Context, args ...string) error {
+	output, err := r.Command(ctx, 0, append([]string{"preview", "share", r.name}, args...)...)
+	r.link = regexp.MustCompile(regexp.QuoteMeta(r.url) + `\S+`).FindString(output)
+	return err
+}
+
 func (r *review) expireAndRevoke(ctx context.Context, b *browser) error {
-	share := func(args ...string) error {
-		output, err := r.Command(ctx, 0, append([]string{"preview", "share", r.name}, args...)...)
-		r.link = regexp.MustCompile(regexp.QuoteMeta(r.url) + `\S+`).FindString(output)
-		return err
-	}
+	share := func(args ...string) error { return r.share(ctx, args...) }
 	var valid string
 	return inOrder(
 		func() error { return share("--ttl", "1s") },
@@ -149,7 +144,7 @@ func (r *review) bySingleSignOn(ctx context.Context, b *browser) error {
 		func() error { return b.click("Authorize Application", "no rule grants you access") },
 		func() error {
 			r.Mark("without a trust rule, the user is refused")
-			_, err := r.Command(ctx, 0, "user", "trust", "domain", "example.org", "--role", "viewer", "--source", r.source)
+			_, err := r.Command(ctx, 0, "user", "trust", "domain", "example.org", "--role", "viewer", "--source", r.source, "--force")
 			return err
 		},
 		func() error { return b.open(r.url+"/?tab=orders", portalDone) },
