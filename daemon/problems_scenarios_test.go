@@ -132,6 +132,15 @@ var problemScenarios = map[status.Code]problemScenario{
 	"api-port-in-use":  always(func(c *problemCluster) { c.reports().API.Error = "address in use" }),
 	"path-blocked":     pathIn(swarm.PathBlocked),
 	"path-probing":     pathIn(swarm.PathUnknown),
+	"network-plaintext": always(func(c *problemCluster) {
+		c.Networks = []swarm.AllocatedNetwork{{ID: "shop/default"}}
+		for i := range c.Nodes {
+			c.Nodes[i].Description.Level = swarm.Level
+		}
+	}),
+	"sharing-undecided": always(func(c *problemCluster) {
+		c.Grants = []swarm.ClusterGrant{{Grant: swarm.Grant{Stack: "staging", Rule: swarm.ShareNetwork, Value: "backend"}, Undecided: true}}
+	}),
 	"subnet-overlap": always(func(c *problemCluster) {
 		c.Networks, c.reports().HostRoutes = []swarm.AllocatedNetwork{{ID: "shop/default", Subnet: "10.0.0.0/24"}}, []string{"10.0.0.0/16"}
 	}),

@@ -153,6 +153,7 @@ func (a *accepter) keepUntouched(ctx context.Context, c *commit, running map[swa
 		if c.superseded[admissionOf(candidate.record)] {
 			candidate.touch = touchYes
 		}
+		candidate.keepFailure()
 		candidate.askForNewcomer()
 		candidate.holdUpgradedBuild()
 		stays := candidate.stays(a.regranted || candidate.regranted()) && !candidate.acceptsRegrant()

@@ -110,6 +110,9 @@ func (a *accepter) accept(ctx context.Context, answer gitsync.Report) error {
 	if source, err = a.separate(ctx, source, found.Environment); err != nil { // once for each name of its environment
 		return fmt.Errorf("separate the environment of %s: %w", source.ID, err)
 	}
+	if err := a.rebindRunning(ctx, source); err != nil { // changed grants, for stacks that run an earlier commit
+		return fmt.Errorf("apply the grants of %s: %w", source.ID, err)
+	}
 	before := a.store.View()
 	running, err := a.updateRunning(ctx, before, source, found.Stacks) // new variables, for stacks that run an earlier commit
 	if err != nil {

@@ -76,7 +76,10 @@ func (s *previewSite) service(stack swarm.StackName, name string) swarm.Service 
 
 func (s *previewSite) wantEnv(stack swarm.StackName, service string, want fileSet) {
 	s.Helper()
-	if got := s.service(stack, service).Task.Env; !maps.Equal(got, want) {
+	spec := s.service(stack, service).Task
+	_, err := s.manager.renderer.unseal(s.Context(), &spec)
+	must(s.T, err)
+	if got := spec.Env; !maps.Equal(got, want) {
 		s.Errorf("%s/%s has the variables %v, want %v", stack, service, got, want)
 	}
 }

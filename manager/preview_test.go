@@ -72,7 +72,13 @@ func TestPreviewLifecycle(t *testing.T) {
 	if urls := stack.URLs(); len(urls) != 1 || urls[0] != "https://pr-42.shop.example.org" {
 		t.Errorf("preview URLs = %q", urls)
 	}
-	if value := s.spec(record).Env["PREVIEW"]; value != "pr-42-blue" {
+	spec := s.spec(record)
+	if strings.Contains(spec.Env["PREVIEW"], "blue") {
+		t.Error("viewers can read the value of --var")
+	}
+	_, err = s.manager.renderer.unseal(t.Context(), &spec)
+	must(t, err)
+	if value := spec.Env["PREVIEW"]; value != "pr-42-blue" {
 		t.Errorf("PREVIEW = %q, want the override from the tracked branch applied last", value)
 	}
 

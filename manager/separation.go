@@ -10,6 +10,7 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/internal/separation"
+	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -20,7 +21,7 @@ func scopeOf(view *store.View, id swarm.SourceID, inferred string) (scope swarm.
 	sources := view.Sources()
 	at := slices.IndexFunc(sources, func(s swarm.Source) bool { return s.ID == id })
 	if at < 0 {
-		return view.ScopeOf(""), true
+		return view.ScopeOf(id), true
 	}
 	sources[at].Status.Environment = cmp.Or(inferred, sources[at].Status.Environment)
 	cluster, _ := view.Cluster()
@@ -31,7 +32,9 @@ func scopeOf(view *store.View, id swarm.SourceID, inferred string) (scope swarm.
 // It returns nil if the cluster has no other environment.
 func (r *renderer) resolver(ctx context.Context, view *store.View, scope swarm.Scope, candidates []*candidate) (*separation.Resolver, error) {
 	home := view.Home()
-	if scope.Home && !slices.ContainsFunc(view.Sources(), func(s swarm.Source) bool { return s.Status.Head != "" && !home.ScopeOf(s).Home }) {
+	cluster, _ := view.Cluster()
+	isOther := func(s swarm.Source) bool { return s.Status.Head != "" && !home.ScopeOf(s).Home }
+	if scope.Home && len(cluster.Settings.Detached) == 0 && !slices.ContainsFunc(view.Sources(), isOther) {
 		return nil, nil
 	}
 	resolver := &separation.Resolver{Scope: scope, Home: home.Name, Grants: view.Grants(), HasNetwork: func(name string) bool {
@@ -57,7 +60,7 @@ func (r *renderer) resolver(ctx context.Context, view *store.View, scope swarm.S
 		}
 		source, _ := view.Source(record.Source)
 		resolver.Peers = append(resolver.Peers, separation.Peer{
-			Name: record.Name, Scope: home.ScopeOf(source), Repository: source.URL, Dir: record.Path, Content: content,
+			Name: record.Name, Scope: view.ScopeOf(record.Source), Repository: source.URL, Dir: record.Path, Content: content,
 		})
 	}
 	return resolver, nil
@@ -187,6 +190,9 @@ func (r *renderer) revokedSharing(ctx context.Context, view *store.View, c *cand
 	}
 	for _, needed := range resolver.Ungranted(c.stack) {
 		g := needed.Grant
+		if g.Rule == swarm.ShareNetwork && !needed.Undecided && !resolver.HasNetwork(g.Value) {
+			continue // nobody has it yet, as when its stack is being renamed; placement checks whose it becomes
+		}
 		found = append(found, swarm.Finding{Rule: g.Rule, Class: swarm.Refused, Text: fmt.Sprintf(
 			"this version uses %s %s, which is not shared with %s; change the stack with a commit, or have an admin run `%s`",
 			separation.Noun(g.Rule), g.Value, scope.Name, g.Command())})
@@ -237,6 +243,37 @@ func (a *accepter) separate(ctx context.Context, source swarm.Source, inferred s
 	}
 	source.Separated = command.Scope
 	return source, a.propose(ctx, store.Command{Separate: &command})
+}
+
+// rebindRunning renders the commit that a stack runs again if that is not its newest, and its environment's grants have
+// changed. A revocation would otherwise wait for the next commit that works.
+func (a *accepter) rebindRunning(ctx context.Context, source swarm.Source) error {
+	view := a.store.View()
+	for record := range view.EachStack() {
+		if record.Source != source.ID || !runsEarlierCommit(*record, false) || record.Inputs.Grants == grantsDigest(view, source.ID, record.Name) {
+			continue
+		}
+		base := revisions.Base(*record)
+		c, p, err := a.renderEarlier(ctx, view, source, *record, base.Revision, func(c *candidate) { c.head.Variables = base.Variables })
+		if err != nil || c.problem != nil || c.head.Unbuilt || !separation.Rebinds(c.before, c.stack) {
+			continue // its newest commit is judged next, and reports what is missing
+		}
+		accept := &store.AcceptStacks{Stacks: revisions.Instead(*record, withContent(base, c.head), record.Accepted)}
+		if err := a.write(ctx, p, store.Command{AcceptStacks: accept}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// keepFailure keeps a commit that has failed or was rolled back from being deployed only because a grant changes what
+// its names mean.
+func (c *candidate) keepFailure() {
+	failure := revisions.Failure(c.record)
+	if failure != nil && c.touch == touchNo && c.regranted() && c.stack != nil && runsEarlierCommit(c.record, false) &&
+		separation.Rebinds(cmp.Or(c.pending, c.accepted), c.stack) {
+		c.touch, c.problem, c.head = touchYes, failure, withContent(c.record.Head, c.head)
+	}
 }
 
 // inheritedGrants returns the grants that the deployed and pending revisions of a source need in an environment.

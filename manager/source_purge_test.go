@@ -26,10 +26,10 @@ func testPurge(t *testing.T, removedBefore bool) {
 		s.propose(store.Command{PutToken: &swarm.UserToken{ID: name, Name: name, Role: swarm.UserCI, Source: scope, Hash: []byte(name)}})
 		s.propose(store.Command{PutAgeKey: &store.AgeKey{Recipient: name, Secret: name, Environment: name}})
 	}
-	want, left := "{[x] [] [] [x] [test] [own test]}", 1
+	want, left := "{[x] [] [] [x] [test] [] [] [own test]}", 1
 	if removedBefore {
 		must(t, s.manager.RemoveSource(t.Context(), id, "ana"))
-		want, left = "{[x] [] [] [x] [] [own]}", 2
+		want, left = "{[x] [] [] [x] [] [] [] [own]}", 2
 	}
 
 	for _, dryRun := range []bool{true, false} {

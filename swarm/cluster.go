@@ -76,6 +76,9 @@ type ClusterSettings struct {
 
 	Revoked []Grant `cbor:"603,keyasint,omitempty" json:",omitempty"` // of built-in rules; no new container gets what they allowed
 
+	// Detached has the environments of removed sources whose stacks still exist, unless that is the home.
+	Detached map[SourceID]string `cbor:"604,keyasint,omitempty" json:",omitempty"`
+
 	Home      Home `cbor:"600,keyasint,omitzero" json:",omitzero"`
 	Plaintext bool `cbor:"601,keyasint,omitempty" json:",omitempty"` // only networks that ask for it are encrypted
 	Outbound  bool `cbor:"602,keyasint,omitempty" json:",omitempty"` // the containers of a rehearsal may connect to other hosts

@@ -22,6 +22,11 @@ func (g Grant) Command() string {
 	return strings.Join([]string{"gitswarm policy grant", g.Arguments()}, " ")
 }
 
+// RevokeCommand returns the shell command that revokes the grant.
+func (g Grant) RevokeCommand() string {
+	return strings.Join([]string{"gitswarm policy revoke", g.Arguments()}, " ")
+}
+
 // Arguments returns the grant as arguments of `policy grant` and `policy revoke`, quoted for a
 // POSIX shell.
 func (g Grant) Arguments() string {

@@ -47,7 +47,7 @@ func (a *App) Quiet() *App {
 // New returns an App that uses the standard streams of the process.
 func New() *App {
 	a := &App{Stdin: os.Stdin}
-	a.Stdout, a.Stderr = textWriter{os.Stdout, &a.Paint}, textWriter{os.Stderr, &a.Paint}
+	a.Stdout, a.Stderr = a.Escaping(os.Stdout), a.Escaping(os.Stderr)
 	// One palette colors both streams, so neither may be redirected.
 	a.Paint = Palette(IsTerminal(os.Stdout) && IsTerminal(os.Stderr) && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb")
 	return a

@@ -43,6 +43,9 @@ func isColor(text []byte) bool {
 	return found && slices.Contains([]string{"[0", "[1", "[2", "[31", "[32", "[33", "[36"}, string(code[1:]))
 }
 
+// Escaping returns a stream for Stdout or Stderr that writes to raw.
+func (a *App) Escaping(raw io.Writer) io.Writer { return textWriter{raw, &a.Paint} }
+
 // Raw returns the stream behind an App's Stdout or Stderr, for a container's output, stored values and the CLI's
 // own cursor movements.
 func Raw(w io.Writer) io.Writer {

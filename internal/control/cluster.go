@@ -18,7 +18,8 @@ type Cluster struct {
 	AddressPool      []string `json:"addressPool,omitempty" doc:"omitted if the default pool is used"`
 	DataPort         uint16   `json:"dataPort" doc:"UDP port for container traffic between nodes"`
 	WireGuardPort    uint16   `json:"wireguardPort" doc:"UDP port for encrypted networks; the next port is also used"`
-	Plaintext        bool     `json:"plaintext,omitempty" doc:"whether only the networks that ask for it are encrypted"`
+	EncryptTraffic   bool     `json:"encryptTraffic,omitempty" doc:"whether new networks are encrypted by default"`
+	AllowOutbound    bool     `json:"allowOutbound,omitempty" doc:"whether the containers of a rehearsal may connect to other hosts"`
 	RollbackOnErrors bool     `json:"rollbackOnErrors,omitempty" doc:"whether rollouts are judged by their HTTP error rate, unless a service overrides it"`
 	TraefikLabels    bool     `json:"traefikLabels,omitempty" doc:"whether Traefik labels define routes"`
 	ACMEURL          string   `json:"acmeUrl,omitempty" doc:"ACME directory of the CA that issues TLS certificates; defaults to Let's Encrypt"`

@@ -101,7 +101,7 @@ func (s *Server) getCluster(context.Context, *none) (*body[Cluster], error) {
 		ID: cluster.ID, Epoch: string(cluster.Epoch), Autolock: cluster.UnlockKey != nil, CertExpiry: settings.CertExpiry.String(),
 		TaskHistory: settings.TaskHistory, SnapshotInterval: settings.SnapshotInterval, Heartbeat: settings.Heartbeat.String(),
 		AddressPool: settings.AddressPool, DataPort: settings.DataPort, WireGuardPort: settings.ConduitPort, Pins: Pins(cluster.Authority.Trust),
-		RollbackOnErrors: settings.RollbackOnErrors, Plaintext: settings.Plaintext,
+		RollbackOnErrors: settings.RollbackOnErrors, EncryptTraffic: !settings.Plaintext, AllowOutbound: settings.Outbound,
 		HistoryRetention: cmp.Or(settings.HistoryRetention, changelog.DefaultRetention).String(),
 		TraefikLabels:    settings.TraefikLabels, ACMEURL: settings.Certificates.Directory, ACMEEmail: settings.Certificates.Email,
 		ACMEByDNS: settings.Certificates.DNS, LoadBalancers: settings.Balancers, HTTPNodes: settings.HTTPNodes, Policies: settings.Policies, ProviderSettings: login.Shown(settings.Login),

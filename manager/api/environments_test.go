@@ -58,6 +58,9 @@ func TestEveryRouteHidesOtherEnvironments(t *testing.T) {
 		if terms.Role == "" || operation == "live" || operation == "push-image" || operation == "upload-image-blob" {
 			continue // see TestEnvironmentLimitsImagesAndTheLiveStream
 		}
+		if operation == "log-in" || operation == "log-out" {
+			continue // they concern only the caller's own session
+		}
 		if operation == "terminal" {
 			continue // finds its task as exec does, but reports errors inside the WebSocket
 		}

@@ -81,7 +81,10 @@ func (s *Server) revokeGrant(ctx context.Context, in *struct{ Body grantBody }) 
 	}
 	done := Done{Text: "revoked " + grant.Arguments() + "; running containers are not stopped, but none that needs it starts again", Stacks: []string{in.Body.Stack}}
 	if grant.Shares() {
-		done = Done{Text: "revoked " + grant.Arguments() + "; the stacks that used it are deployed with their own", Stacks: s.stacksIn(string(grant.Stack))}
+		return answer(Done{
+			Text:   "revoked " + grant.Arguments() + "; the stacks that used it are deployed with their own",
+			Stacks: s.stacksIn(string(grant.Stack)), Warnings: s.keepUntilApplied(grant),
+		})
 	}
 	if isDataGrant(grant) {
 		done.Text = "revoked " + grant.Arguments() + "; data that was already copied stays where it is"

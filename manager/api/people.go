@@ -27,7 +27,7 @@ func (s *Server) trustPeople(ctx context.Context, in *struct{ Body peopleBody })
 	}
 	if people.Group == "" && !in.Body.Force && s.logins.MayNotVerifyEmail(ctx) {
 		return nil, Conflict("Gitea and Forgejo report every address as verified, so any of their users could claim this one",
-			"use `gitswarm user trust group ORGANIZATION`, or enable REGISTER_EMAIL_CONFIRM there and pass --force")
+			"use `gitswarm user trust group ORGANIZATION --role ROLE`, or enable REGISTER_EMAIL_CONFIRM there and pass --force")
 	}
 	scope, err := tokenScope(in.Body.Source, in.Body.Environment)
 	if err != nil {

@@ -40,7 +40,7 @@ func (s *Server) nameToChange(ctx context.Context, rule, given string) (string, 
 	if resource, shared := scope.Shared(s.View().Grants(), rule, name); shared && !scope.Home {
 		grant := swarm.Grant{Stack: swarm.StackName(scope.Name), Rule: rule, Value: resource}
 		return "", Conflict(fmt.Sprintf("%s uses the shared %s %s", scope.Name, noun, resource),
-			"omit --env to change that one, or first run `gitswarm policy revoke "+grant.Arguments()+"`")
+			"omit --env to change that one, or first run `"+grant.RevokeCommand()+"`")
 	}
 	if s.cluster().Settings.Home.Name == "" {
 		if _, err := s.Upkeep.Configure(ctx, Change{PinHome: true}, access.By(ctx)); err != nil {
@@ -62,4 +62,23 @@ func (s *Server) stacksIn(environment string) (names []string) {
 		}
 	}
 	return names
+}
+
+// keepUntilApplied names what a revocation does not reach, because the cluster does not render it again by itself.
+func (s *Server) keepUntilApplied(grant swarm.Grant) (warnings []string) {
+	view := s.View()
+	home := s.cluster().Settings.HomeAmong(view.Sources())
+	for _, source := range view.Sources() {
+		for _, record := range view.Stacks() {
+			switch {
+			case record.Of() != source.ID || home.ScopeOf(source).Name != string(grant.Stack):
+			case record.Preview != nil && (grant.Rule == swarm.ShareSecret || grant.Rule == swarm.ShareConfig):
+				name := record.Preview.Name
+				warnings = append(warnings, "preview "+name+" keeps it, if it has it, until its next commit; to remove the preview, run `gitswarm preview rm "+name+"`")
+			case record.Preview == nil && (record.Applied != nil || record.Frozen() || record.Rollout.Phase == swarm.PhasePaused):
+				warnings = append(warnings, "stack "+string(record.Name)+" keeps it, if it has it, until it follows git again")
+			}
+		}
+	}
+	return slices.Compact(warnings)
 }

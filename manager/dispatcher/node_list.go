@@ -166,6 +166,17 @@ func withoutDefaultsFields(part swarm.Assignment) swarm.Assignment {
 		task.Startup.OptionalPorts, task.Startup.AwaitsPorts = false, false
 		task.Startup.ClosedBefore, task.Startup.Ports, task.Startup.RoutePorts = "", nil, nil
 	}
+	part.Networks, part.Services = slices.Clone(part.Networks), slices.Clone(part.Services)
+	for i := range part.Networks {
+		network := &part.Networks[i]
+		network.Internal, network.Offline = network.Internal || network.Offline, false
+	}
+	for i, service := range part.Services {
+		if service.Preview != nil {
+			part.Services[i].Preview = new(*service.Preview)
+			part.Services[i].Preview.Access.Users = nil
+		}
+	}
 	return part
 }
 

@@ -226,7 +226,7 @@ func TestNewLeaderNeitherRepeatsNorLosesAStatus(t *testing.T) {
 		h.review()
 		awaitWrites()
 		h.wantPreviewStatuses("a2", starting, deployed)
-		h.wantCalls("HTTP", listPulls, "HTTP GET")
+		h.wantCalls("HTTP", listPulls)
 	})
 }
 

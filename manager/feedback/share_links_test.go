@@ -22,6 +22,7 @@ var onForgejo = strings.Replace(withPreviews, "gitea", "forgejo", 1)
 func TestOnlyPrivateRepositoriesGetShareLinks(t *testing.T) {
 	for _, visibility := range []string{"public", "internal"} {
 		run(t, func(t *testing.T, h *harness) {
+			h.forge.Kind = "forgejo"
 			h.forge.SetVisibility(visibility)
 			h.startReview(onForgejo)
 			h.wantNoShareLink()
@@ -77,7 +78,7 @@ func TestClosingRevokesTheLinkOfAPreviewThatStays(t *testing.T) {
 	run(t, func(t *testing.T, h *harness) {
 		h.forge.Kind = "forgejo"
 		h.forge.SetVisibility("private")
-		h.startReview(withComments)
+		h.startReview(strings.Replace(withComments, "gitea", "forgejo", 1))
 		h.applyFromCI("a1")
 		h.update(forgetest.Pull{Number: 7, Commit: "a1", Closed: true})
 		h.wantCalls("Link revoke", "Link revoke pr-7")

@@ -34,7 +34,7 @@ func nodesWithoutKeys(view *store.View) string {
 // EncryptionWorks returns an error unless all nodes that are up can exchange encrypted traffic.
 func EncryptionWorks(view *store.View) error {
 	if without := nodesWithoutKeys(view); without != "" {
-		return fmt.Errorf("these nodes cannot encrypt: %s. Run `gitswarm doctor` on them, or `gitswarm node rm` for nodes that no longer exist", without)
+		return fmt.Errorf("these nodes have no encryption key: %s. Run `gitswarm doctor` on them, or `gitswarm node rm` for nodes that no longer exist", without)
 	}
 	for _, node := range view.Nodes() {
 		for _, path := range node.Description.Paths {

@@ -117,8 +117,9 @@ func TestURLsLeadToOtherStacksOfThePreview(t *testing.T) {
 		t.Errorf("without the other stack: got %v, want a warning about the redirect", warned)
 	}
 	got := renderIn(previews.Topology{Stacks: []swarm.Stack{front}}, api)
-	if len(got.Warned) != 1 || !strings.Contains(got.Warned[0].Text, "SITE contains") {
-		t.Errorf("got %v, want a warning about SITE", got.Warned)
+	env := got.Stack.Services[0].Task.Env
+	if len(got.Warned) != 0 || !strings.HasPrefix(env["SITE"], "https://ana:pw@pr-") || env["OTHER"] != "https://www.example.org.uk" {
+		t.Errorf("got %v and warnings %v, want only SITE to lead to the preview", env, got.Warned)
 	}
 	steps := got.Stack.Services[0].Routes[0].Steps
 	if steps[1].Auth == nil || len(steps[1].Auth.CORSHosts) != 2 || len(*steps[2].Redirect.Hosts) != 2 {

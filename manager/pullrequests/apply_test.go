@@ -51,8 +51,9 @@ func TestApplyStartsPreviewWithRulesOfAcceptedCommit(t *testing.T) {
 
 		got := h.rendered["pr-1-shop"]
 		web, hash := got.Stack.Services[0], sha1.Sum(password) //nolint:gosec // as above
+		equal(t, "the request's variables", got.Variables, files{"COLOR": "blue"})
 		equal(t, "variables", got.Found.Variables, files{
-			"COLOR": "blue", "GITSWARM_PREVIEW": "pr-1", "GITSWARM_PREVIEW_COMMIT": revision.Commit(),
+			"GITSWARM_PREVIEW": "pr-1", "GITSWARM_PREVIEW_COMMIT": revision.Commit(),
 			"GITSWARM_PREVIEW_URL": "http://pr-1.example.org", "GITSWARM_PREVIEW_URL_WEB": "http://pr-1.example.org",
 			"GITSWARM_PREVIEW_HOST": "pr-1.example.org", "GITSWARM_PREVIEW_HOST_WEB": "pr-1.example.org",
 		})
@@ -241,7 +242,7 @@ func TestOverrideFilesThatAPullRequestHasNotWrittenComeFromTheTrackedBranch(t *t
 		h.start("pr-1", 0, "shop", "blog")
 		shop := h.rendered["pr-1-shop"]
 		equal(t, "files of shop", shop.Found.Files, []string{"shop/compose.yaml", "shop/preview.yaml"})
-		equal(t, "variables of shop", shop.Found.Variables["A"]+" "+shop.Found.Variables["GITSWARM_PREVIEW"], "b pr-1")
+		equal(t, "variables of shop", shop.Variables["A"]+" "+shop.Found.Variables["GITSWARM_PREVIEW"], "b pr-1")
 		equal(t, "files of blog", h.rendered["pr-1-blog"].Found.Files, []string{"blog/compose.yaml"})
 
 		tree := shop.Tree(commitfiles.Of(shop.From.Tree))

@@ -54,8 +54,10 @@ func pathSeverity(state swarm.PathState) int {
 // pathProblems reports blocked paths between nodes. Each path is reported under whichever of its
 // two nodes has more blocked paths. A node's paths with the same cause share one line.
 func (s Snapshot) pathProblems() []Problem {
-	encrypts := slices.ContainsFunc(s.Networks, func(n swarm.AllocatedNetwork) bool { return n.Encrypted }) // nodes probe WireGuard in any case
-	blocked := slices.DeleteFunc(NetworkPaths(s.Nodes), func(p NetworkPath) bool { return p.State != swarm.PathBlocked || p.Encrypted && !encrypts })
+	// Nodes probe WireGuard even if all networks are plaintext.
+	plaintext := len(s.Networks) > 0 || s.cluster.Settings.Plaintext
+	plaintext = plaintext && !slices.ContainsFunc(s.Networks, func(n swarm.AllocatedNetwork) bool { return n.Encrypted })
+	blocked := slices.DeleteFunc(NetworkPaths(s.Nodes), func(p NetworkPath) bool { return p.State != swarm.PathBlocked || p.Encrypted && plaintext })
 	if len(blocked) == 0 {
 		return nil
 	}

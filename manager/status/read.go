@@ -36,7 +36,7 @@ func Read(state State, now time.Time, load func(swarm.Digest) (*swarm.Stack, err
 		Volumes: state.Volumes(), VolumeNames: state.VolumeNames(), Backups: state.Backups(), Restores: state.Restores(),
 		BackupTargets: state.BackupTargets(), StateBackups: state.StateBackups(),
 		Rehearsal: cluster.Rehearsal, SupersededBy: cluster.SupersededBy, FloatingIP: cluster.FloatingIP, local: cluster.Settings.Local,
-		acceptsErrors: !cluster.Settings.RollbackOnErrors, httpNodes: cluster.Settings.HTTPNodes, cluster: cluster,
+		acceptsErrors: !cluster.Settings.RollbackOnErrors, httpNodes: cluster.Settings.HTTPNodes, Grants: cluster.Settings.Grants, cluster: cluster,
 		Tasks: map[swarm.StackName][]swarm.Task{}, Ports: map[swarm.ServiceID][]swarm.Port{}, IPv6: map[swarm.NetworkID]swarm.IPv6{},
 		Content: func(digest swarm.Digest) (*swarm.Stack, bool) {
 			stack, err := load(digest)

@@ -24,7 +24,7 @@ var (
 
 // sharingProblems asks about each grant that the cluster has added for what environments were already sharing.
 func (s Snapshot) sharingProblems() (found []Problem) {
-	for _, stored := range s.cluster.Settings.Grants {
+	for _, stored := range s.Grants {
 		if !stored.Undecided || s.Restricted {
 			continue
 		}
@@ -44,7 +44,7 @@ func (s Snapshot) sharingProblems() (found []Problem) {
 			Text: fmt.Sprintf("shares %s with another environment", what),
 			Advice: &Advice{Options: []Option{
 				newOption("share", "keep sharing it", commandOnly(g.Command())),
-				newOption("separate", "separate: "+own, commandOnly("gitswarm policy revoke "+g.Arguments())),
+				newOption("separate", "separate: "+own, commandOnly(g.RevokeCommand())),
 			}},
 		})
 	}

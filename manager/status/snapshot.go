@@ -46,6 +46,7 @@ type Snapshot struct {
 	BackupTargets []swarm.BackupTarget // by name
 	StateBackups  []swarm.StateBackup  // by target
 	Images        []swarm.ClusterImage
+	Grants        []swarm.ClusterGrant
 	Rehearsal     bool        // the cluster is a trial restore of another one
 	SupersededBy  swarm.Epoch // set if the cluster was restored elsewhere
 	Restricted    bool        // the caller may see only some stacks, and nothing about the cluster's own state

@@ -255,6 +255,7 @@ func (ch *change) removeSource(id swarm.SourceID) error {
 	if !ok {
 		return fmt.Errorf("remove source %q: %w", id, ErrNotFound)
 	}
+	ch.keepEnvironment(source)
 	remove(ch.txn, tableSources, source)
 	ch.marks.source(id)
 	ch.sourceEvent(id, "", " was removed"+ch.byWhom())

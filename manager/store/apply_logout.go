@@ -35,7 +35,7 @@ func (ch *change) logOut(l LogOut) error {
 
 // markPreviews has the nodes told again who may open the previews.
 func (ch *change) markPreviews() {
-	for _, record := range list[swarm.StackRecord](ch.txn, tableStacks, "id") {
+	for _, record := range list[swarm.StackRecord](ch.txn, tableStacks, byID) {
 		if record.Preview != nil {
 			ch.marks.stack(record.Name)
 		}

@@ -53,7 +53,7 @@ func (ch *change) dropNetwork(id swarm.NetworkID) error {
 
 // encryptNetworks sets whether networks are encrypted by default, and applies that to those that exist.
 func (ch *change) encryptNetworks(on bool) error {
-	for _, n := range list[swarm.AllocatedNetwork](ch.txn, tableNetworks, "id") {
+	for _, n := range list[swarm.AllocatedNetwork](ch.txn, tableNetworks, byID) {
 		if on && n.Encryptable() || !on && n.ByDefault {
 			n.Encrypted, n.ByDefault = on, on
 			put(ch.txn, tableNetworks, n)

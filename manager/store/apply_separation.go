@@ -38,6 +38,26 @@ func (ch *change) separate(s Separate) error {
 	return ch.putCluster(cluster)
 }
 
+// keepEnvironment remembers the environment of a source that is being removed, so that its stacks do not become the
+// home's. It forgets the sources that have no stacks left.
+func (ch *change) keepEnvironment(source swarm.Source) {
+	cluster, _ := get[swarm.Cluster](ch.txn, tableCluster, tableCluster)
+	scope := cluster.Settings.HomeAmong(list[swarm.Source](ch.txn, tableSources, byID)).ScopeOf(source)
+	if scope.Home || source.Separated == "" || cluster.Settings.Home.Name == "" {
+		return
+	}
+	detached := map[swarm.SourceID]string{}
+	for record := range each[swarm.StackRecord](ch.txn, tableStacks, byID) {
+		if record.Of() == source.ID {
+			detached[source.ID] = scope.Name
+		} else if name, kept := cluster.Settings.Detached[record.Of()]; kept {
+			detached[record.Of()] = name
+		}
+	}
+	cluster.Settings.Detached, cluster.Version = detached, ch.index
+	put(ch.txn, tableCluster, cluster)
+}
+
 // Home returns the cluster's first environment.
 func (v *View) Home() swarm.Home {
 	cluster, _ := v.Cluster()
@@ -46,6 +66,9 @@ func (v *View) Home() swarm.Home {
 
 // ScopeOf returns the environment to which a source's stacks belong.
 func (v *View) ScopeOf(id swarm.SourceID) swarm.Scope {
-	source, _ := v.Source(id)
+	source, watched := v.Source(id)
+	if cluster, _ := v.Cluster(); !watched {
+		source = swarm.Source{ID: id, Environment: cluster.Settings.Detached[id]}
+	}
 	return v.Home().ScopeOf(source)
 }

@@ -132,7 +132,7 @@ func TestNewLeaderRepeatsOnlyAnInterruptedRefresh(t *testing.T) {
 }
 
 func TestFailedOrMissedRefreshIsReportedUntilAUserRepeatsIt(t *testing.T) {
-	const remedy = "gitswarm volume restore shop --from live --mask"
+	const remedy = "gitswarm volume restore shop --from live"
 	for problem, late := range map[string]time.Duration{"injected failure": 0, "within an hour of 2000-01-01 04:00 UTC": 2 * time.Hour} {
 		inStaging(t, nil, func(c shop) {
 			c.grantData(seeding.UnmaskedData, "staging")

@@ -3,6 +3,7 @@ package volumebackup
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/internal/seeding"
@@ -58,5 +59,7 @@ func (t *term) release(ctx context.Context, view *store.View, volume swarm.Volum
 	if masks = s.policy.Mask != nil; masks || seeding.Permits(view.Grants(), s.service, to.receiver(), false) {
 		return masks, "", nil
 	}
-	return false, seeding.Refusal(view.VolumeName(volume), s.service, to.receiver(), false), nil
+	grant := swarm.Grant{Stack: s.service.Stack(), Service: s.service.Name(), Rule: seeding.UnmaskedData, Value: to.receiver()}
+	return false, fmt.Sprintf("%s has no mask. Add `mask:` to its backup, or have an administrator release it as it is with `%s`",
+		view.VolumeName(volume).Shown(), grant.Command()), nil
 }

@@ -143,7 +143,7 @@ func TestDatabaseIsMaskedAndDumpedWithItsJobsPaused(t *testing.T) {
 		c.seed("2", func(b *swarm.Backup) { b.Type = swarm.MariaDB })
 		c.open("pr-1", "git")
 		c.advance(2 * time.Minute)
-		c.want("commands that know of the mask", c.targetsOf("masking"), "pause_jobs mask dump")
+		c.want("commands that know of the mask", c.targetsOf("masking"), "pause_jobs mask scrub dump")
 	})
 }
 

@@ -70,7 +70,7 @@ func writeCluster(a *cli.App, cluster control.Cluster) {
 		{"floating IP", floatingIPOf(cluster)},
 		{"TLS certificates", "issued by " + signerOf(cluster)},
 		{"traefik labels", onOff(cluster.TraefikLabels)},
-		{"encrypt traffic", onOff(!cluster.Plaintext)},
+		{"encrypt traffic", onOff(cluster.EncryptTraffic)},
 		{"rollback on errors", onOff(cluster.RollbackOnErrors)},
 		{"build nodes", cmp.Or(cluster.BuildNodes, "all nodes")},
 		{"build limits", buildLimitsOf(cluster.BuildSettings)},

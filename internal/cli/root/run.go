@@ -26,9 +26,9 @@ func Run(build func(*cli.App) *cobra.Command) int {
 
 	app := cli.New()
 	app.Interrupt = ctx.Done()
-	stdout := &checkedWriter{w: app.Stdout}
+	stdout := &checkedWriter{w: cli.Raw(app.Stdout)}
 	if !cli.IsTerminal(app.Stdout) { // commands recognize a terminal by its *os.File
-		app.Stdout = stdout
+		app.Stdout = app.Escaping(stdout)
 	}
 
 	root := build(app)

@@ -64,9 +64,7 @@ func covers(g, needed swarm.Grant, service string) bool {
 // keyspaceFor returns the keyspace that a name means to a stack: that of the named stack's counterpart in its own
 // environment, unless it has a grant for the name itself.
 func keyspaceFor(view *store.View, user swarm.StackRecord, name swarm.StackName) swarm.StackName {
-	home := view.Home()
-	source, _ := view.Source(user.Source)
-	resolver := separation.Resolver{Scope: home.ScopeOf(source)}
+	resolver := separation.Resolver{Scope: view.ScopeOf(user.Source)}
 	granted := slices.ContainsFunc(view.Grants(), func(g swarm.Grant) bool {
 		return g.Stack == user.Name && g.Value == string(name) && (g.Rule == swarm.GrantKVRead || g.Rule == swarm.GrantKVWrite)
 	})
@@ -75,7 +73,7 @@ func keyspaceFor(view *store.View, user swarm.StackRecord, name swarm.StackName)
 	}
 	for record := range view.EachStack() {
 		if source, _ := view.Source(record.Source); record.Preview == nil {
-			resolver.Peers = append(resolver.Peers, separation.Peer{Name: record.Name, Scope: home.ScopeOf(source), Repository: source.URL, Dir: record.Path})
+			resolver.Peers = append(resolver.Peers, separation.Peer{Name: record.Name, Scope: view.ScopeOf(record.Source), Repository: source.URL, Dir: record.Path})
 		}
 	}
 	if counterpart := resolver.Counterpart(name); counterpart != nil {

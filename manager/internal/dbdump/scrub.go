@@ -16,7 +16,7 @@ var scrub string
 // Scrub returns a command that removes from a masked server what no mask is written for: the passwords of its other
 // accounts and of foreign servers, and the rows of the databases that the mask did not use. Run it with Env and ScrubEnv.
 func Scrub(kind swarm.DatabaseType) []string {
-	return []string{"sh", "-c", script(kind) + scrub + "scrub", string(kind)}
+	return []string{"sh", "-c", script(kind) + scrub + `"$@"`, string(kind), "scrub"}
 }
 
 // otherDatabase matches, for each type, the ways in which a script turns to another database.
