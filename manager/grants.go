@@ -53,14 +53,19 @@ func (m *Manager) reshare(ctx context.Context, environment string) (err error) {
 			sources, err = append(sources, source.ID), errors.Join(err, m.watches.Retry(ctx, source.ID))
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, regrantPatience)
+	patience, cancel := context.WithTimeout(ctx, regrantPatience)
 	defer cancel()
-	_ = m.awaitView(ctx, func(view *store.View) bool { // the grant is stored either way
+	_ = m.awaitView(patience, func(view *store.View) bool { // the grant is stored either way
 		return !slices.ContainsFunc(view.Stacks(), func(r swarm.StackRecord) bool {
 			follows := slices.Contains(sources, r.Source) && r.Applied == nil && r.Preview == nil && !r.Removing
 			return follows && r.Inputs.Grants != grantsDigest(view, r.Source, r.Name)
 		})
 	})
+	for _, source := range m.store.View().Sources() { // another one may declare a network that these have given up
+		if !slices.Contains(sources, source.ID) {
+			err = errors.Join(err, m.watches.Retry(ctx, source.ID))
+		}
+	}
 	return err
 }
 

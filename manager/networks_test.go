@@ -114,7 +114,7 @@ func TestASharedNetworkIsWhatItsDeclarationSays(t *testing.T) {
 	declared := func(more string) map[string]string {
 		return map[string]string{"gitswarm.yaml": "networks: [{name: proxy, subnet: 10.9.0.0/24" + more + "}]\n", "shop/compose.yaml": web("1", on("proxy", ""))}
 	}
-	s.push(declared(""))
+	s.push(declared(", encrypt: false"))
 	s.healthy("shop")
 	task := s.config.Store.View().Tasks("shop")[0].ID
 

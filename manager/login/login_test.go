@@ -129,3 +129,30 @@ func TestSessionEndsOnTimeoutOrRuleRemoval(t *testing.T) {
 		t.Errorf("after changing the client ID: got role %q, want none", got)
 	}
 }
+
+func TestSessionOfATokenEndsWithItsLogoutOrItsToken(t *testing.T) {
+	now := time.Unix(1_800_000_000, 0)
+	token := swarm.UserToken{ID: "ana", Hash: []byte("hash"), Expires: now.Add(3 * time.Hour)}
+	flow := New(Config{
+		Cluster: func() swarm.Cluster { return swarm.Cluster{SecretName: []byte("key")} },
+		Tokens:  func() []swarm.UserToken { return []swarm.UserToken{token} },
+	})
+	start := func(at time.Time) string {
+		text, err := flow.Start(token.ID, "ana", at)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return text
+	}
+	first, second := start(now), start(now.Add(time.Second))
+	token.Logouts = []swarm.Session{swarm.Session(now.UnixNano())}
+	for _, c := range []struct {
+		session string
+		after   time.Duration
+		valid   bool
+	}{{first, time.Minute, false}, {second, 2 * time.Hour, true}, {second, 3 * time.Hour, false}} {
+		if _, err := flow.Visitor(c.session, now.Add(c.after)); (err == nil) != c.valid {
+			t.Errorf("after %s: got error %v, want valid = %t", c.after, err, c.valid)
+		}
+	}
+}

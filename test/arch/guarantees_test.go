@@ -22,7 +22,7 @@ var guaranteeTests = map[string][]string{
 	"Containers outlive the daemon":               {"WriterWithFailoverStopsWithoutItsDaemonAndReturnsWithIt"},
 	"No Compose key is silently ignored":          {"ComposeKeysApplyToContainer", "HostileTreesAreRefusedByFileAndLineAndTheDaemonStaysUp"},
 	"Traffic goes to healthy replicas":            {"NoRequestFailsWhileAServiceRollsOverManyNodes", "AContainerHearsWhoItsClientIs"},
-	"Secrets reach only the nodes that need them": {"SecretReachesOnlyNodeThatUsesIt", "AnEncryptedNetworkGoesOnWhileKeysAreRenewedAndADaemonRestarts"},
+	"Secrets reach only the nodes that need them": {"SecretReachesOnlyNodeThatUsesIt", "PasswordIsInNoPacketBetweenNodes", "AnEncryptedNetworkGoesOnWhileKeysAreRenewedAndADaemonRestarts"},
 }
 
 // readmeGuarantees returns the titles of the README's guarantees.

@@ -43,6 +43,8 @@ func writeSettings(a *cli.App, flags *pflag.FlagSet, before, after any) {
 		case from != to:
 		case to == "" || slices.Contains(fileSettings, flag.Name):
 			text = cli.Pick(flag.Value.String() == "", "not set", "updated")
+		case flag.Name == "encrypt-traffic": // it has changed the networks, even if the default stays
+			text = to + ", also for the existing networks"
 		default:
 			text = to + " (unchanged)"
 		}

@@ -37,9 +37,11 @@ func grantCommand(a *cli.App) *cobra.Command {
 			"that stack's name, and is required.\n\n" +
 			"The rules masked-data and unmasked-data release the stack's backups. Their VALUE is the receiver, which is\n" +
 			"previews or the name of an environment, and is required. masked-data covers only volumes whose backup has a\n" +
-			"mask. unmasked-data also covers the others, and a volume that has a mask is still masked.",
+			"mask. unmasked-data also covers the others, and a volume that has a mask is still masked.\n\n" +
+			"The rules shared-network, shared-volume, shared-secret, shared-config, shared-path and shared-key take an\n" +
+			"environment in place of STACK, and let it use what belongs to another. All but shared-key need a VALUE.",
 		Example: "  gitswarm policy grant shop/web capability NET_ADMIN + shop/vpn privileged\n  gitswarm policy grant traefik docker-api\n  gitswarm policy grant shop kv-read config\n" +
-			"  gitswarm policy grant shop masked-data previews",
+			"  gitswarm policy grant shop masked-data previews\n  gitswarm policy grant staging shared-network proxy",
 		RunE: func(cmd *cobra.Command, args []string) error { return post(a, cmd, "/v1/grants", args) },
 	}))
 }
@@ -48,7 +50,7 @@ func revokeCommand(a *cli.App) *cobra.Command {
 	return a.ListFlags(&cobra.Command{
 		Use: "revoke STACK[/SERVICE] RULE [VALUE] [+ …]", Short: "Revoke a policy grant", Args: cobra.MinimumNArgs(2),
 		Long: "Revoke a grant, with the arguments that added it. The stack's containers keep running, but gitswarm\n" +
-			"refuses its commits while they need the grant.",
+			"starts none that needs the grant, and refuses such commits. An environment gets its own of what it shared.",
 		Example: "  gitswarm policy revoke shop/web capability NET_ADMIN",
 		RunE:    func(cmd *cobra.Command, args []string) error { return post(a, cmd, "/v1/grants/revoke", args) },
 	})

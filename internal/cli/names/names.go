@@ -20,6 +20,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/util/prose"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // installed is the annotation of a command that Install has extended.
@@ -35,6 +36,9 @@ func Install(a *cli.App, parent *cobra.Command) {
 			continue
 		}
 		cli.Annotate(cmd, installed).RunE = func(cmd *cobra.Command, args []string) error {
+			if len(args) > 1 && cmd.Parent().Name() == "policy" && (swarm.Grant{Rule: args[1]}).Shares() { // it names an environment
+				return run(cmd, args)
+			}
 			ctx, before := cmd.Context(), newCatalog(a)
 			args = slices.Clone(args)
 			for _, ref := range references(cmd, args) {
