@@ -43,7 +43,9 @@ var copyOperations = []operation{
 	{2, multiNode, "gitswarm volume backup {=stack}\ngitswarm volume restore {=stack} SET"},
 	{1, multiNode, "gitswarm volume restore {=stack}\ngitswarm volume undo {=stack}"},
 	{1, multiNode, "commit staging on\ngitswarm source add --env staging --yes"},
-	{6, multiNode, "gitswarm volume restore {staged}"},
+	{1, multiNode, "gitswarm volume restore {=staged}-staging --from {=staged}"},
+	{5, multiNode, "gitswarm policy grant {=staged} unmasked-data staging\n" +
+		"gitswarm volume restore {=staged}-staging --from {=staged}"},
 }
 
 // bucketOperations change between two backup targets.
@@ -109,7 +111,7 @@ func (g *generator) fromCopies(kind string) (list []string) {
 	case "staged":
 		for _, st := range g.status.Stacks {
 			if source, staged := strings.CutSuffix(st.Name, stagingSuffix); staged {
-				list = append(list, st.Name+" --from "+source)
+				list = append(list, source)
 			}
 		}
 		return list

@@ -98,11 +98,12 @@ func (w *world) fromOtherStack(c *command, files string) (copyList, string) {
 		source += "/" + name
 	}
 	source = w.data.onDisk(source) + strings.TrimPrefix(files, withoutSlot(files))
+	released := w.permits(w.data.nameOf(withoutSlot(source)), "", staging)
 	switch {
 	case w.data.histories[source] == nil:
 		return nil, "no database has run on " + source
-	case c.has("--mask"):
-		return w.maskedBackups(source), "the command masks the newest backup of " + source
+	case !released || len(w.maskedBackups(source)) > 0:
+		return w.maskedBackups(source), "without a grant, only the masked newest backup of " + source + " may leave production"
 	case strings.Contains(c.stderr, "copying its current data") && !strings.Contains(c.stderr, "using its older backups"):
 		return w.unchanged(source), "the command said that it copies the current data of " + source
 	case w.coversStack(c) && w.isLost(source):
