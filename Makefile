@@ -31,7 +31,7 @@ BEFORE ?= $(lastword $(RELEASES))
 # Random tests use a fixed seed, so that only a change can break them; `make soak` varies it.
 # The linter runs vet, so go test need not.
 TEST := RAPID_SEED=$(or $(RAPID_SEED),1) scripts/test -count=1 -vet=off $(TESTFLAGS)
-OPERATIONS = go test -C test/operations -count=1 -vet=off -timeout 0 -first=$(or $(SEED),1) $(if $(SCRIPT),-script='$(abspath $(SCRIPT))' -transcript) $(if $(REPLICAS),-replicas) $(if $(PREVIEWS),-previews) $(if $(SEEDED),-seeded) $(if $(COPIES),-copies) $(if $(MOUNTS),-mounts)
+OPERATIONS = go test -C test/operations -count=1 -vet=off -timeout 0 -first=$(or $(SEED),1) $(if $(SCRIPT),-script='$(abspath $(SCRIPT))' -transcript) $(if $(REPLICAS),-replicas) $(if $(PREVIEWS),-previews) $(if $(SEEDED),-seeded) $(if $(COPIES),-copies) $(if $(MOUNTS),-mounts) $(if $(ENVIRONMENTS),-environments)
 # These two packages are mostly tested against the real kernel, with namespaces and containers.
 KERNEL := ./nodeagent/network ./nodeagent/runtime
 # The tests of the test tools themselves.
@@ -415,7 +415,7 @@ test-operations-short: setup-data ## the scripts and fixed seeds of the operatio
 	@$(TEST) -v -timeout 20m ./test/operations
 
 .PHONY: test-operations
-test-operations: setup-data ## random sequences of commits and commands, SEEDS simulated ones and REAL=100 on real daemons (needs root; hours; SEED, BINARY, JOBS, SCRIPT, REPLICAS, PREVIEWS, SEEDED, COPIES, MOUNTS; RECOVERY=50 runs only that many short real ones, each with a site recovery)
+test-operations: setup-data ## random sequences of commits and commands, SEEDS simulated ones and REAL=100 on real daemons (needs root; hours; SEED, BINARY, JOBS, SCRIPT, REPLICAS, PREVIEWS, SEEDED, COPIES, MOUNTS, ENVIRONMENTS; RECOVERY=50 runs only that many short real ones, each with a site recovery)
 	@$(if $(filter 0,$(SEEDS))$(BINARY)$(RECOVERY),:,$(OPERATIONS) -run TestSimulated -seeds $(SEEDS) -jobs $(or $(JOBS),$$(nproc)))
 	@$(if $(filter 0,$(REAL)),:,$(OPERATIONS) -run TestReal -binary '$(abspath $(BINARY))' \
 		$(if $(RECOVERY),-recovery -seeds $(RECOVERY) -steps 4 -jobs $(or $(JOBS),6) -shrink 0,-seeds $(or $(REAL),100) -jobs $(or $(JOBS),4) -shrink 20))

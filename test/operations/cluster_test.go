@@ -106,6 +106,7 @@ type container struct {
 	oneOff     bool
 	rejected   bool              // it has exited at once because of a migration
 	networks   []string          // only in the simulation
+	contents   []string          // likewise: those of its secrets and configs
 	mounts     map[string]string // likewise: where the test reaches each mount
 	assigned   swarm.Replica     // as the runtime was told when it created the container
 	dataMount  swarm.Mount       // likewise: that of /data

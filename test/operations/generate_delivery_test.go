@@ -68,6 +68,9 @@ func header(seed uint64, isReal bool) string {
 	if hasWorker := len(nodes) > 3; len(nodes) >= 3 && seed%5 == 0 && (hasWorker || !*copiesFlag) {
 		text += " managers"
 	}
+	if !isReal && wantsEnvironments(seed) {
+		return text + " environments"
+	}
 	always := *previewsFlag || *seededFlag
 	if seed%3 != 0 || always {
 		text += " forge"

@@ -186,6 +186,10 @@ func clusterSize(seed uint64, isReal bool) string {
 // generate plays a random sequence, until a check fails.
 func generate(w *world, seed uint64, steps int) {
 	g := &generator{world: w, rand: rand.New(rand.NewPCG(seed, 0))}
+	if w.separation != nil {
+		g.playEnvironments(steps)
+		return
+	}
 	g.chooseSubset()
 	g.chooseReplicas()
 	g.chooseDelivery()

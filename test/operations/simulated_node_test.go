@@ -2,6 +2,7 @@ package operations
 
 import (
 	"context"
+	"encoding/base64"
 	"fmt"
 	"net/netip"
 	"os"
@@ -98,6 +99,9 @@ func (n *simulatedNode) describe() swarm.NodeDescription {
 		Hostname: n.name, OS: "linux", Arch: "amd64", Level: store.Level, DataPath: "192.0.2.1" + n.name[1:],
 		Resources: swarm.Resources{NanoCPUs: 4e9, Memory: 8 << 30},
 	}
+	if n.cluster.encrypts {
+		d.Keys = []swarm.NodeKey{{Public: base64.StdEncoding.EncodeToString(fmt.Appendf(nil, "%32s", n.name))}}
+	}
 	if n.keyring != nil && len(n.cluster.managers) > 1 {
 		d.Address = n.name + managerPort
 	}
@@ -132,6 +136,7 @@ func (n *simulatedNode) behave(c runtime.Container) agenttest.Behaviour {
 	k.takeSlot()
 	k.networks = n.proxy.networksOf(c.ID)
 	for _, file := range c.Spec.Files {
+		k.contents = append(k.contents, string(c.Files[file.Content]))
 		if file.Name == "api_key" {
 			k.secret = string(c.Files[file.Content])
 		}

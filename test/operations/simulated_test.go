@@ -103,6 +103,7 @@ type simulatedCluster struct {
 	s3       *simulatedS3
 	managers []string // their addresses
 	founding swarm.Cluster
+	encrypts bool // its nodes have WireGuard keys, which they never rotate
 	nodes    []*simulatedNode
 	readyAt  sync.Map // time.Time by container, until it is told to stop
 
@@ -110,7 +111,7 @@ type simulatedCluster struct {
 }
 
 func newSimulatedCluster(dir, header string) *simulatedCluster {
-	c := &simulatedCluster{dir: dir, images: newImages(), s3: newSimulatedS3()}
+	c := &simulatedCluster{dir: dir, images: newImages(), s3: newSimulatedS3(), encrypts: hasEnvironments(header)}
 	c.forge = newForge(c.containers)
 	pushImages(c)
 	names, _ := parseHeader(header)

@@ -27,6 +27,8 @@ var checkNames = []string{
 	"list of seeds", "mask", "preview migration", "preview reset", "preview seed", "quoted rows", "rehearsal seed",
 	"rehearsal result", "seed expiry", "seed grant", "seed in production", "seed leftovers", "seed reuse",
 	"migration hold", "only named", "second rollback", "start first", "worker",
+	"environment grant", "environment name", "environment network", "environment preview", "environment response",
+	"environment restore", "environment revoke", "environment rows", "environment runs", "environment secret",
 }
 
 // An exemption is the reason why a check cannot be applied, or "".

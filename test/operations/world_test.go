@@ -42,6 +42,8 @@ type world struct {
 	visitor  *visitor
 	previews *previews // nil unless the repository enables them
 
+	separation *separation // nil unless the script has the header "environments"
+
 	repo       bareRepo
 	tree, git  repository            // the working tree, and what was pushed
 	previous   repository            // the commit before git
@@ -130,6 +132,9 @@ func newWorld(c cluster, dir, header string, p pace) *world {
 	if hasPreviews(header) {
 		w.previews = newPreviews()
 	}
+	if hasEnvironments(header) {
+		w.separation = newSeparation(w)
+	}
 	w.tree, w.git, w.previous = w.tree.clone(), w.tree.clone(), w.tree.clone()
 	w.client = newClient(c.dial)
 	w.setOutage(false)
@@ -180,6 +185,10 @@ func (w *world) step(line string) {
 	words := strings.Fields(line)
 	if w.sites != nil && w.sites.down && words[0] != "restore" {
 		return // there is no cluster
+	}
+	if w.separation != nil {
+		w.separation.act(words)
+		return
 	}
 	w.act(words)
 	unchecked := w.overlap != nil || w.hurried != nil
