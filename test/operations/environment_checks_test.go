@@ -172,9 +172,9 @@ func (s *separation) checkRows(k container) {
 		digits, masked := strings.CutPrefix(row, "m1-")
 		number, _ := strconv.Atoi(strings.TrimPrefix(digits, "r"))
 		mark := k.markOf(row)
-		copied := slices.Contains([]string{production, staging}, mark) && number <= s.released[copyPath{receiver, role, masked}]
 		// Masked rows that were copied into an environment can leave it again with the others.
-		copied = copied || masked && number <= s.released[copyPath{receiver, role, false}]
+		released := max(s.released[copyPath{receiver, role, masked}], s.released[copyPath{receiver, role, false}])
+		copied := (mark == production || mark == staging) && number <= released
 		mounted := receiver == staging && s.mayShare(mountGrants[role]) || receiver == production && s.shared[row]
 		if s.applies("environment rows") && mark != k.holder() && !copied && !mounted {
 			s.fail("environment rows", "%s sees the row %s of %s", k.service(), row, mark)
@@ -202,17 +202,18 @@ func (s *separation) writeRows() {
 
 // checkResponse verifies that a web service's domain is served by its own holder on every node.
 func (s *separation) checkResponse(k container) {
+	if k.env["ROLE"] != "web" {
+		return
+	}
 	domain := "www" + map[string]string{staging: stagingSuffix}[k.env["ENVIRONMENT"]] + domainSuffix
 	if k.preview() != "" {
 		domain = k.preview() + "." + domain
 	}
 	for _, node := range s.nodes {
-		if k.env["ROLE"] != "web" {
-			return
-		}
 		got, err := s.cluster.request(node, domain, "")
 		serves := func(other container) bool { return other.service() == got && other.holder() == k.holder() }
-		if s.applies("environment response", skipIf(err != nil, "nothing serves")) && !slices.ContainsFunc(s.running, serves) {
+		down := skipIf(err != nil, "nothing serves")
+		if s.applies("environment response", down) && !slices.ContainsFunc(s.running, serves) {
 			s.fail("environment response", "on %s, %s responds for %s", node, got, domain)
 		}
 	}

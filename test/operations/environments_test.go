@@ -194,7 +194,8 @@ func (s *separation) commitFiles() string {
 
 // runCommand runs a command and updates the model. It returns nil if a value is not available.
 func (s *separation) runCommand(args []string) *command {
-	c := &command{invocation: invocation{args: strings.Fields(strings.ReplaceAll(strings.Join(args, " "), "SHOP", s.app.shop))}}
+	line := strings.ReplaceAll(strings.Join(args, " "), "SHOP", s.app.shop)
+	c := &command{invocation: invocation{args: strings.Fields(line)}}
 	if c.args = s.expand(c); c.args == nil {
 		return nil
 	}

@@ -36,7 +36,8 @@ var anyEnvironmentOperations = []operation{
 
 var stagingOperations = []operation{
 	{5, withGit, "gitswarm policy grant staging {" + resources + "}"},
-	{4, withGit, "gitswarm policy grant staging {" + resources + "}\ngitswarm policy revoke staging {" + resources + "}"},
+	{4, withGit, "gitswarm policy grant staging {" + resources + "}\n" +
+		"gitswarm policy revoke staging {" + resources + "}"},
 	{2, withGit, "gitswarm rollback {SHOP|data}-staging --wait"},
 	{1, withGit, "gitswarm restart SHOP-staging --wait"},
 	{1, withGit, ownValues},
