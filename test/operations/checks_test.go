@@ -83,29 +83,21 @@ func (w *world) checkWriters(s event) {
 	}
 }
 
-// checkPolicy verifies that a privileged container had a grant. A replica that already ran may be
-// replaced without one, as after a crash or in an automatic rollback, but not at a user's request.
+// checkPolicy verifies that a privileged container had a grant, even if it replaces one that already ran.
 func (w *world) checkPolicy(s event, c *command) {
-	if !s.privileged {
-		return
-	}
-	requested := c.is("restart", "scale", "start", "run") && stackOf(c.target()) == s.stack() && !w.outage && w.overlap == nil &&
-		!w.continuesRollout(s)
-	checksRestore := c.is("volume restore", "backup verify", "volume open") && len(w.specs[s.service()]) > 0
-	replica := s.oneOff || checksRestore || slices.Contains(w.specs[s.service()], s.spec()) || !w.before.atRest(s.stack()) && len(w.before.of(s.service())) == 0 && w.isUnchanged(s.stack())
 	granted := w.grants[s.stack()]
-	if w.applies("policy", skipIf(!granted && c.is("policy revoke"), "the grant was revoked during the step"),
-		skipIf(!granted && replica && !requested, "the container replaces a replica that already ran")) && !granted {
+	revokedNow := skipIf(!granted && c.is("policy revoke"), "the grant was revoked during the step")
+	if s.privileged && w.applies("policy", revokedNow) && !granted {
 		w.fail("policy", "%s started privileged, and %s has no grant", s.id, s.stack())
 	}
 }
 
-// continuesRollout reports whether a container replaces a running replica in a rollout that had begun before
-// the step. A command can let that rollout continue, but has not asked for the container.
-func (w *world) continuesRollout(s event) bool {
-	rollout := w.before.stack(s.stack()).Rollout
-	ran := slices.ContainsFunc(w.before.of(s.service()), func(k container) bool { return k.replica() == s.replica() })
-	return ran && !s.oneOff && rollout != nil && rollout.Phase == "progressing" && w.isUnchanged(s.stack())
+// waitsForGrant reports whether status says that a service cannot start without a grant, and the user has revoked one.
+func (w *world) waitsForGrant() bool {
+	return slices.ContainsFunc(w.status.Problems, func(p api.Problem) bool {
+		granted, changed := w.grants[stackOf(p.Subject)]
+		return changed && !granted && strings.Contains(p.Text, "a grant that was revoked")
+	})
 }
 
 // isUnchanged reports whether the step began no rollout of a stack.

@@ -319,6 +319,9 @@ func (w *world) follow(subject string) {
 	if subject == "all" && w.last.is("restart", "node activate") {
 		tried[strings.Join(w.last.args, " ")] = true
 	}
+	for stack, granted := range w.grants {
+		tried["policy grant "+stack+" privileged"] = granted
+	}
 	for _, p := range w.status.Problems {
 		if subject == "" || p.Subject != subject && (subject != "all" || p.Kind == "WARN") {
 			continue

@@ -1,6 +1,7 @@
 package operations
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -49,7 +50,8 @@ func (w *world) skipInOverlap() exemption {
 }
 
 func (w *world) skipUnlessPlaceable() exemption {
-	return skipIf(!w.canPlace(), "a node is drained, paused or lost")
+	return cmp.Or(skipIf(!w.canPlace(), "a node is drained, paused or lost"),
+		skipIf(w.waitsForGrant(), "a service waits for a grant that was revoked"))
 }
 
 func (o observation) skipUnlessAtRest(stack string) exemption {
