@@ -473,7 +473,7 @@ func (w *world) quietPeriod(asBefore bool) time.Duration {
 			return w.pace.busy
 		case problemKind(st) == "held" && strings.HasSuffix(st.Problem.Text, "are not ready yet"): // images are being pulled
 			wait = max(wait, w.pace.degraded)
-		case st.Sync == "failed" || asBefore:
+		case st.Sync == "failed" && st.Stopped == nil || asBefore:
 		case st.Runtime == "degraded" || st.Runtime == "down" || st.Runtime == "unknown" && len(st.Services) > 0,
 			st.Rollout != nil && st.Rollout.Over == nil && !w.inCanary(st.Name),
 			st.Stopped != nil && len(w.of(st.Name)) > 0:
