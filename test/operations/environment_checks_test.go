@@ -150,7 +150,8 @@ func (s *separation) checkNames(k container) {
 func (s *separation) checkValues(k container) {
 	for _, value := range k.contents {
 		kind, environment := parseValue(value)
-		own := environment == k.env["ENVIRONMENT"] || environment == production && s.mayShare(valueGrants[kind])
+		shared := s.mayShare(valueGrants[kind]) || slices.Contains(s.kept[k.preview()], valueGrants[kind])
+		own := environment == k.env["ENVIRONMENT"] || environment == production && shared
 		if s.applies("environment secret") && (!own || k.preview() != "" && !s.app.options["secrets"]) {
 			s.fail("environment secret", "%s has the %s of %s", k.service(), kind, environment)
 		}

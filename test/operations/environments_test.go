@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -131,12 +132,13 @@ type separation struct {
 	*world
 	app application
 
-	granted  map[string]bool   // by the arguments of the grant, without "staging" in front
-	revoked  map[string]bool   // grants whose effect may not have ended yet
-	stored   map[string]string // the newest value by "KIND ENVIRONMENT"
-	released map[copyPath]int  // the number of the newest row that may have been copied
-	shared   map[string]bool   // rows that staging has written under a grant
-	newest   map[string]string // the last row that production has written, by role
+	granted  map[string]bool     // by the arguments of the grant, without "staging" in front
+	revoked  map[string]bool     // grants whose effect may not have ended yet
+	kept     map[string][]string // revoked grants by the previews that were said to keep them
+	stored   map[string]string   // the newest value by "KIND ENVIRONMENT"
+	released map[copyPath]int    // the number of the newest row that may have been copied
+	shared   map[string]bool     // rows that staging has written under a grant
+	newest   map[string]string   // the last row that production has written, by role
 	written  int
 
 	staged     bool // staging has a source
@@ -154,6 +156,7 @@ func newSeparation(w *world) *separation {
 	app := application{shop: "shop", web: "web", options: map[string]bool{}}
 	return &separation{
 		world: w, app: app, granted: map[string]bool{}, revoked: map[string]bool{}, stored: map[string]string{},
+		kept:     map[string][]string{},
 		released: map[copyPath]int{}, shared: map[string]bool{}, newest: map[string]string{},
 	}
 }
@@ -218,6 +221,11 @@ func (s *separation) runCommand(args []string) *command {
 		s.granted[grant] = true
 	case c.is("policy revoke"):
 		s.revoke(grant)
+		for _, match := range keptByPreview.FindAllStringSubmatch(c.text(), -1) {
+			s.kept[match[1]] = append(s.kept[match[1]], grant)
+		}
+	case c.is("preview apply", "preview rm"):
+		delete(s.kept, cmp.Or(c.flag("--name"), c.target()))
 	case c.is("secret set"):
 		kind, environment := parseValue(c.stdin)
 		s.stored[kind+" "+environment] = c.stdin
@@ -236,6 +244,8 @@ func (s *separation) runCommand(args []string) *command {
 	}
 	return c
 }
+
+var keptByPreview = regexp.MustCompile(`preview (\S+) keeps it`)
 
 func (s *separation) revoke(grant string) {
 	if s.granted[grant] {
