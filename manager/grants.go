@@ -53,9 +53,9 @@ func (m *Manager) reshare(ctx context.Context, environment string) (err error) {
 			sources, err = append(sources, source.ID), errors.Join(err, m.watches.Retry(ctx, source.ID))
 		}
 	}
-	patience, cancel := context.WithTimeout(ctx, regrantPatience)
+	waiting, cancel := context.WithTimeout(ctx, regrantPatience)
 	defer cancel()
-	_ = m.awaitView(patience, func(view *store.View) bool { // the grant is stored either way
+	_ = m.awaitView(waiting, func(view *store.View) bool { // the grant is stored either way
 		return !slices.ContainsFunc(view.Stacks(), func(r swarm.StackRecord) bool {
 			follows := slices.Contains(sources, r.Source) && r.Applied == nil && r.Preview == nil && !r.Removing
 			return follows && r.Inputs.Grants != grantsDigest(view, r.Source, r.Name)

@@ -68,7 +68,7 @@ func (r *renderer) resolver(ctx context.Context, view *store.View, scope swarm.S
 
 // resolveNames makes the external names of the loaded stacks refer to their environment's own resources.
 func (r *renderer) resolveNames(ctx context.Context, p *proposal) (err error) {
-	loaded := slices.DeleteFunc(slices.Clone(p.candidates), func(c *candidate) bool { return c.stored || c.stack == nil })
+	loaded := slices.DeleteFunc(slices.Clone(p.candidates), func(c *candidate) bool { return c.stored })
 	if len(loaded) == 0 {
 		return nil
 	}
@@ -84,11 +84,17 @@ func (r *renderer) resolveNames(ctx context.Context, p *proposal) (err error) {
 		return exists(name) || declaresNetwork(p.source, loaded[0].origin.Commit, name)
 	}
 	for _, c := range loaded {
+		if c.stack == nil {
+			continue
+		}
 		if c.preview { // it has its own networks and volumes
 			p.resolver.ResolveFiles(c.stack)
 			continue
 		}
 		refusals := p.resolver.Resolve(c.stack)
+		if c.accepted == nil || c.touch != touchNo || c.regranted() || hasServiceNames(c.accepted) { // an upgrade alone adds none
+			p.resolver.AddServiceNames(c.stack)
+		}
 		dropForeignAddresses(p.view, c.stack)
 		c.refuseForeign(refusals)
 	}
@@ -106,6 +112,12 @@ func (r *renderer) resolvePreviewNetworks(ctx context.Context, view *store.View,
 		resolver.ResolveNetworks(c.stack) // a copy of any network is harmless, so nothing is refused
 	}
 	return err
+}
+
+func hasServiceNames(stack *swarm.Stack) bool {
+	return slices.ContainsFunc(stack.Services, func(s swarm.Service) bool {
+		return slices.ContainsFunc(s.Names, func(name string) bool { return strings.HasPrefix(name, s.Name+".") })
+	})
 }
 
 func declaresNetwork(source swarm.Source, commit *gitsync.Commit, name string) bool {
@@ -191,7 +203,7 @@ func (r *renderer) revokedSharing(ctx context.Context, view *store.View, c *cand
 	for _, needed := range resolver.Ungranted(c.stack) {
 		g := needed.Grant
 		if g.Rule == swarm.ShareNetwork && !needed.Undecided && !resolver.HasNetwork(g.Value) {
-			continue // nobody has it yet, as when its stack is being renamed; placement checks whose it becomes
+			continue // it does not exist yet, as during a rename; placement checks its owner later
 		}
 		found = append(found, swarm.Finding{Rule: g.Rule, Class: swarm.Refused, Text: fmt.Sprintf(
 			"this version uses %s %s, which is not shared with %s; change the stack with a commit, or have an admin run `%s`",

@@ -36,6 +36,15 @@ func (m *Manager) PurgeSource(ctx context.Context, id swarm.SourceID, dryRun boo
 	if err := m.revokeAccess(context.WithoutCancel(ctx), view.ScopeOf(id), purge, by); err != nil {
 		return purge, err
 	}
+	for _, network := range view.NetworksOf("") {
+		if _, own := swarm.SplitEnvironment(string(network.ID)); own != "" && network.Shared.Source == id {
+			network.Shared = new(*network.Shared)
+			network.Shared.Leaving = true
+			if err := m.propose(ctx, store.Command{By: by, PutNetwork: &network}); err != nil {
+				return purge, err
+			}
+		}
+	}
 	if err := m.removeStacksOf(ctx, id, by); err != nil {
 		return purge, fmt.Errorf("remove the stacks of source %s: %w", id, err)
 	}

@@ -15,7 +15,9 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/internal/generate"
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/internal/previewenv"
+	"github.com/gitswarm/gitswarm/internal/separation"
 	"github.com/gitswarm/gitswarm/internal/util/codec"
 	"github.com/gitswarm/gitswarm/manager/internal/variables"
 	"github.com/gitswarm/gitswarm/manager/placement"
@@ -130,6 +132,10 @@ func (c *candidate) dataIn(view *store.View, service swarm.Service, mount swarm.
 	switch {
 	case c.isHostData(mount):
 		if entries, err := os.ReadDir(mount.Source); mount.WorkTree && len(entries) == 0 && (err == nil || errors.Is(err, fs.ErrNotExist)) {
+			return ""
+		}
+		own := separation.WrittenPath(mount.Source) != mount.Source // the cluster creates it
+		if own && len(view.CopiesOf(swarm.NewVolumeID(c.found.Name, hostdir.VolumeName(mount.Source)))) == 0 {
 			return ""
 		}
 		return "its data in " + mount.Source

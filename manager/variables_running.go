@@ -148,7 +148,7 @@ func (a *accepter) deployVariables(ctx context.Context, view *store.View, source
 		return false, nil
 	}
 	next := swarm.Rendered{
-		Revision: base.Revision, Content: c.head.Content, Variables: c.head.Variables, Uses: c.head.Uses,
+		Revision: base.Revision, Content: c.head.Content, Variables: c.head.Variables, Uses: c.head.Uses, Override: c.head.Override,
 		Author: c.variables.By, Subject: c.variables.Summary, Committed: c.variables.At,
 	}
 	accept := &store.AcceptStacks{Stacks: revisions.Instead(record, next, record.Accepted)}

@@ -151,13 +151,40 @@ func (r Resolver) resolveCallers(stack *swarm.Stack) {
 		var callers []swarm.ServiceID
 		for _, caller := range stack.Services[i].Callers.Services {
 			counterpart := r.Counterpart(caller.Stack())
+			name := swarm.StackName(StackNames(string(caller.Stack()), r.Scope.Name)[0]) // in case it is deployed later
 			if counterpart != nil {
-				callers = append(callers, swarm.NewServiceID(counterpart.Name, caller.Name()))
+				name = counterpart.Name
 			}
+			callers = append(callers, swarm.NewServiceID(name, caller.Name()))
 			if counterpart == nil || sharesNetwork {
 				callers = append(callers, caller)
 			}
 		}
 		stack.Services[i].Callers.Services = slices.Compact(slices.Sorted(slices.Values(callers)))
+	}
+}
+
+// AddServiceNames lets the services of data-staging be found as data_db and db.data too, as shared files call them.
+// A service on a shared network gets no such name, because it would take the other environment's connections.
+func (r Resolver) AddServiceNames(stack *swarm.Stack) {
+	written := string(stack.Name)
+	for _, separator := range []string{"-", "_"} {
+		written = strings.TrimPrefix(strings.TrimSuffix(written, separator+r.Scope.Name), r.Scope.Name+separator)
+	}
+	if r.Scope.Home || written == string(stack.Name) {
+		return
+	}
+	for i := range stack.Services {
+		service := &stack.Services[i]
+		isShared := func(a swarm.Attachment) bool {
+			owner, own := r.ownerOf(swarm.ShareNetwork, swarm.NewNetworkID(stack.Name, a.Network).Flat())
+			names := append(own.names(), swarm.NewNetworkID(stack.Name, a.Network).Flat())
+			return owner != nil && owner.Scope != r.Scope || slices.ContainsFunc(r.Grants, func(g swarm.Grant) bool {
+				return g.Rule == swarm.ShareNetwork && slices.Contains(names, g.Value)
+			})
+		}
+		if service.PreStart == nil && !slices.ContainsFunc(service.Task.Networks, isShared) {
+			service.Names = slices.Compact(slices.Sorted(slices.Values(slices.Concat(service.Names, []string{written + "_" + service.Name, service.Name + "." + written}))))
+		}
 	}
 }

@@ -25,10 +25,11 @@ func WrittenPath(dir string) string {
 	return dir
 }
 
-// A place is a host directory or network share that can hold data.
+// A place is a host directory, database file or network share that can hold data.
 type place struct {
 	name   string // its path, or SERVER:PATH
 	share  bool
+	file   bool // an SQLite database
 	writes bool
 }
 
@@ -47,7 +48,8 @@ func placeOf(stack *swarm.Stack, service *swarm.Service, m swarm.Mount) (place, 
 	case m.Kind != swarm.MountBind && m.Kind != swarm.MountFilesystem, slices.ContainsFunc(stack.Volumes, isExternal):
 		return p, false
 	case m.Kind == swarm.MountBind:
-		return p, hostdir.IsData(m, hostdir.Declared(service))
+		p.file = slices.Contains([]string{".db", ".sqlite", ".sqlite3"}, path.Ext(m.Source))
+		return p, p.file || hostdir.IsData(m, hostdir.Declared(service))
 	}
 	p.name, p.share = strings.TrimSuffix(m.Source, "/"), true
 	for _, option := range m.Options {
@@ -97,7 +99,7 @@ type Relocation struct {
 }
 
 // ResolvePaths gives a stack its environment's own version of each host directory that belongs to another one. It
-// cannot do that for a network share, and refuses it. running is the stack's deployed revision, or nil. homeToo says
+// cannot do that for a network share or a file, and refuses those. running is the stack's deployed revision, or nil. homeToo says
 // that the home deploys from the same repository, so that a directory that nothing uses yet may be meant for it.
 func (r Resolver) ResolvePaths(stack, running *swarm.Stack, homeToo bool) (moved []Relocation, refusals []Refusal) {
 	used, owners := placesOf(running), map[place]string{}
@@ -119,10 +121,10 @@ func (r Resolver) ResolvePaths(stack, running *swarm.Stack, homeToo bool) (moved
 			if !is || at < 0 || sharesPath(r.Grants, r.Scope, p) {
 				continue
 			}
-			if p.share {
+			if p.share || p.file {
 				grant := swarm.Grant{Stack: swarm.StackName(r.Scope.Name), Rule: swarm.SharePath, Value: p.name}
-				refusals = append(refusals, Refusal{Key: "volumes." + m.Volume, Text: fmt.Sprintf(
-					"the network share %s belongs to environment %s; use a variable to give %s a path that contains its name, or have an admin run `%s`",
+				refusals = append(refusals, Refusal{Key: "services." + service.Name + ".volumes", Text: fmt.Sprintf(
+					"%s belongs to environment %s; use a variable to give %s a path that contains its name, or have an admin run `%s`",
 					p.name, owners[wanted[at]], r.Scope.Name, grant.Command())})
 				continue
 			}

@@ -89,7 +89,8 @@ func TestNamesMeanTheEnvironmentsOwnResources(t *testing.T) {
 		{staging, "dir:/srv/new ro:/srv/media dir:/srv/staging", "", "", "/srv/gitswarm/staging/srv/new /srv/media /srv/staging"},
 		{staging, "dir:/srv/old", "dir:/srv/old", "", "/srv/old"},
 		{staging, "dir:/var/run/docker.sock", "", "", "/var/run/docker.sock"},
-		{staging, "nfs::/export", "", "", "refused: the network share :/export belongs to environment production"},
+		{staging, "nfs::/export", "", "", "refused: :/export belongs to environment production"},
+		{staging, "dir:/srv/app.db", "", "", "refused: /srv/app.db belongs to environment production"},
 		{staging, "nfs::/export-staging", "", "", ":/export-staging"},
 	} {
 		r, stack := resolverFor(c.scope, c.grants), stackOf("shop", c.written)

@@ -93,7 +93,7 @@ func (k *Keyholder) Open(ctx context.Context, keys Keyring, name string, data []
 }
 
 // NeedsClusterKey reports whether a source has read a file that only the cluster's keys decrypt. A path that ends
-// in a slash stands for all below it. If the commit is no longer at hand, it may have.
+// in a slash stands for all below it. The result is true if the commit is no longer cached.
 func (k *Keyholder) NeedsClusterKey(source swarm.Source, paths []string) bool {
 	view := k.Store.View()
 	commit, err := k.Commits.Commit(source, source.Status.Head)

@@ -12,7 +12,7 @@ import (
 var (
 	codeSharingUndecided = define(Definition{
 		Code: "sharing-undecided", Kind: "WARN", Severity: Warning,
-		Meaning: "An environment has been using a network, volume, secret, host directory or key of another, and nobody has decided whether it may.",
+		Meaning: "An environment has been using a network, volume, secret, host directory or key of another, and no admin has confirmed that.",
 		Remedy:  "[Share or separate it](environments.md#share-something-between-environments). Nothing changes until then.",
 	})
 	codeNetworkPlaintext = define(Definition{

@@ -33,7 +33,7 @@ func (ch *change) logOut(l LogOut) error {
 	return nil
 }
 
-// markPreviews has the nodes told again who may open the previews.
+// markPreviews marks the stacks of previews as changed, because their assignments list the valid sessions.
 func (ch *change) markPreviews() {
 	for _, record := range list[swarm.StackRecord](ch.txn, tableStacks, byID) {
 		if record.Preview != nil {

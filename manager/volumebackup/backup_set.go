@@ -69,7 +69,7 @@ func (m *Controller) BackUpStack(ctx context.Context, request control.StackBacku
 
 func (t *term) planBackupSet(ctx context.Context, view *store.View, request control.StackBackupRequest) (*backupSet, control.StackBackup, error) {
 	set, plan := &backupSet{temporary: request.Temporary}, control.StackBackup{Stack: string(request.Stack)}
-	d, err := t.stackDataOf(ctx, view, request.Stack)
+	d, err := t.stackDataOf(ctx, view, request.Stack, "")
 	if err != nil {
 		return nil, plan, err
 	}

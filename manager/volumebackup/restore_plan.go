@@ -11,6 +11,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/backuppolicy"
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/copies"
+	"github.com/gitswarm/gitswarm/internal/hostdir"
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/internal/dbdump"
 	"github.com/gitswarm/gitswarm/manager/internal/joint"
@@ -350,8 +351,11 @@ func (t *term) currentNode(view *store.View, r swarm.Restore) (swarm.NodeID, err
 	running := func(task swarm.Task) bool {
 		return task.Service == r.Service && !task.ForRestore() && concerns(r, task) && task.Status.State.Live() && nodeReady(view, task.Node)
 	}
-	switch {
-	case len(kept) == 0 && slices.ContainsFunc(view.Tasks(r.Service.Stack()), running):
+	tasks := view.Tasks(r.Service.Stack())
+	switch at := slices.IndexFunc(tasks, running); {
+	case len(kept) == 0 && at >= 0 && hostdir.IsVolume(r.Volume): // a directory has no record while it is empty
+		return tasks[at].Node, nil
+	case len(kept) == 0 && at >= 0:
 		return "", fmt.Errorf("service %s is running, but no node has a volume with that name; see `gitswarm volume ls`", r.Service)
 	case len(kept) == 0:
 		return "", nil

@@ -109,7 +109,7 @@ func (t *term) awaitSwitched(ctx context.Context, r swarm.Restore) error {
 func (m *Controller) stackCandidates(ctx context.Context, request control.StackRestoreRequest) (map[swarm.VolumeID]copies.List, error) {
 	found := make(chan []swarm.VolumeID, 1)
 	err := m.runOnLeader(ctx, func(ctx context.Context, t *term) error {
-		d, err := t.stackDataOf(ctx, t.Store.View(), request.Stack)
+		d, err := t.stackDataOf(ctx, t.Store.View(), request.Stack, request.From)
 		found <- d.volumes
 		return err
 	})

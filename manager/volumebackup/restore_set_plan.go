@@ -45,7 +45,7 @@ func (t *term) planRestoreSet(ctx context.Context, view *store.View, request con
 		request.Mask = true
 	}
 	p = setPlan{request: request, lists: lists, now: t.Store.Now(), StackRestore: control.StackRestore{Stack: string(request.Stack), From: string(request.From)}}
-	if p.data, err = t.stackDataOf(ctx, view, request.Stack); err != nil {
+	if p.data, err = t.stackDataOf(ctx, view, request.Stack, request.From); err != nil {
 		return p, err
 	}
 	if request.Mask && request.From == "" {

@@ -19,6 +19,7 @@ import (
 
 // stackData is where the services of a stack keep data.
 type stackData struct {
+	from     swarm.StackName // whose data a restore puts into it; empty for its own
 	record   swarm.StackRecord
 	services []swarm.Service
 	volumes  []swarm.VolumeID      // its own node-local ones, sorted
@@ -26,7 +27,8 @@ type stackData struct {
 }
 
 // stackDataOf lists what a backup or restore of a whole stack covers, and what it skips.
-func (t *term) stackDataOf(ctx context.Context, view *store.View, name swarm.StackName) (d stackData, err error) {
+func (t *term) stackDataOf(ctx context.Context, view *store.View, name, from swarm.StackName) (d stackData, err error) {
+	d.from = from
 	var found bool
 	switch d.record, found = view.Stack(name); {
 	case !found || d.record.Removing:
@@ -58,7 +60,7 @@ func (d *stackData) addMount(view *store.View, service swarm.Service, m swarm.Mo
 	switch name := view.VolumeName(id).Shown(); {
 	case m.Kind == swarm.MountBind && m.WrittenData(d.record.Name) != "":
 		d.skip(m.Source, "it is a host directory that cannot be restored separately")
-	case hostdir.IsVolume(id) && len(copiesOf(view, id)) == 0:
+	case hostdir.IsVolume(id) && len(copiesOf(view, id))+len(copiesOf(view, sourceVolume(view, id, cmp.Or(d.from, d.record.Name)))) == 0:
 		d.skip(hostdir.AsBind(m).Source, "it has no files, or is a network share")
 	case m.Filesystem != "" && m.Filesystem != "tmpfs":
 		d.skip(swarm.NewVolumeID(d.record.Name, m.Volume).Shown(), "it is a network share")
