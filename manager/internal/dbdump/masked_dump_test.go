@@ -118,7 +118,7 @@ func TestSeedHasNoCredentialsAndNoDatabaseThatTheMaskDidNotUse(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			env := dbdump.ScrubEnv(servers[name].kind, &swarm.MaskPolicy{Input: []byte(c.mask)})
+			env := dbdump.ScrubEnv(servers[name].kind, &swarm.MaskPolicy{Input: c.mask})
 			server := newContainer(t, servers[name].with(append(env, dbdump.MaskedEnv)...), oldPassword)
 			_, err := server.exec([]byte(c.schema), dbdump.Mask(server.kind)...)
 			must(t, err)

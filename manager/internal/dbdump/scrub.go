@@ -33,7 +33,7 @@ func ScrubEnv(kind swarm.DatabaseType, mask *swarm.MaskPolicy) []string {
 		kind = "mysql"
 	}
 	var names []string
-	for _, match := range regexp.MustCompile(otherDatabase[kind]).FindAllStringSubmatch(string(mask.Input), -1) {
+	for _, match := range regexp.MustCompile(otherDatabase[kind]).FindAllStringSubmatch(mask.Input, -1) {
 		names = append(names, strings.Join(match[1:], ""))
 	}
 	slices.Sort(names)
