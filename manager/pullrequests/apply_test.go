@@ -242,7 +242,7 @@ func TestOverrideFilesThatAPullRequestHasNotWrittenComeFromTheTrackedBranch(t *t
 		h.start("pr-1", 0, "shop", "blog")
 		shop := h.rendered["pr-1-shop"]
 		equal(t, "files of shop", shop.Found.Files, []string{"shop/compose.yaml", "shop/preview.yaml"})
-		equal(t, "variables of shop", shop.Variables["A"]+" "+shop.Found.Variables["GITSWARM_PREVIEW"], "b pr-1")
+		equal(t, "variables of shop", shop.Found.Variables["A"]+" "+shop.Found.Variables["GITSWARM_PREVIEW"], "b pr-1")
 		equal(t, "files of blog", h.rendered["pr-1-blog"].Found.Files, []string{"blog/compose.yaml"})
 
 		tree := shop.Tree(commitfiles.Of(shop.From.Tree))
