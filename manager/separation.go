@@ -155,12 +155,17 @@ func (*renderer) resolvePaths(_ context.Context, p *proposal, c *candidate) {
 	moved, refusals := resolver.ResolvePaths(c.stack, c.before, homeToo)
 	for _, m := range slices.Compact(moved) {
 		service, _ := c.before.Service(m.Service)
-		if slices.ContainsFunc(service.Task.Mounts, func(mount swarm.Mount) bool { return mount.Source == m.To }) {
+		isApplied := func(mount swarm.Mount) bool { return mount.Source == m.To && (m.To != m.From || mount.ReadOnly) }
+		if slices.ContainsFunc(service.Task.Mounts, isApplied) {
 			continue // it was announced with the revision that moved it
 		}
 		grant := swarm.Grant{Stack: swarm.StackName(resolver.Scope.Name), Rule: swarm.SharePath, Value: m.From}
 		f := swarm.Finding{Rule: "services." + m.Service + ".volumes", Class: swarm.Warned, Service: m.Service, Text: fmt.Sprintf(
 			"%s gets its own directory %s in place of %s; to use that one, have an admin run `%s`", resolver.Scope.Name, m.To, m.From, grant.Command())}
+		if m.To == m.From {
+			f.Text = fmt.Sprintf("%s can only read %s, which belongs to another environment; to write it, have an admin run `%s`",
+				resolver.Scope.Name, m.From, grant.Command())
+		}
 		f.File, f.Line = c.place(m.Service, "volumes")
 		c.loaded.Findings = append(c.loaded.Findings, f)
 	}

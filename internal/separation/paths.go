@@ -3,6 +3,7 @@ package separation
 import (
 	"fmt"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -25,13 +26,17 @@ func WrittenPath(dir string) string {
 	return dir
 }
 
-// A place is a host directory, database file or network share that can hold data.
+// A place is a host directory, file or network share that can hold data.
 type place struct {
-	name   string // its path, or SERVER:PATH
-	share  bool
-	file   bool // an SQLite database
-	writes bool
+	name     string // its path, or SERVER:PATH
+	share    bool
+	database bool // an SQLite file
+	file     bool // any other file, if it is writable
+	writes   bool
 }
+
+// systemFiles matches sockets, logs and the files of the kernel, which every environment may write.
+var systemFiles = regexp.MustCompile(`\.(sock|log)$|^(/var)?/(dev|proc|sys|run|log|tmp)/`)
 
 func (p place) overlaps(other place) bool {
 	return p.share == other.share && (p.writes || other.writes) && hostdir.Overlap(p.name, other.name)
@@ -48,8 +53,10 @@ func placeOf(stack *swarm.Stack, service *swarm.Service, m swarm.Mount) (place, 
 	case m.Kind != swarm.MountBind && m.Kind != swarm.MountFilesystem, slices.ContainsFunc(stack.Volumes, isExternal):
 		return p, false
 	case m.Kind == swarm.MountBind:
-		p.file = slices.Contains([]string{".db", ".sqlite", ".sqlite3"}, path.Ext(m.Source))
-		return p, p.file || hostdir.IsData(m, hostdir.Declared(service))
+		isData := hostdir.IsData(m, hostdir.Declared(service))
+		p.database = slices.Contains([]string{".db", ".sqlite", ".sqlite3"}, path.Ext(m.Source))
+		p.file = !isData && !p.database && p.writes && !m.WorkTree && path.Ext(m.Source) != "" && !systemFiles.MatchString(p.name)
+		return p, isData || p.database || p.file
 	}
 	p.name, p.share = strings.TrimSuffix(m.Source, "/"), true
 	for _, option := range m.Options {
@@ -92,15 +99,18 @@ func (r Resolver) holderOf(p place) string {
 	return ""
 }
 
-// A Relocation is a host directory that a service gets in its environment's own version.
+// A Relocation is a host directory that a service gets in its environment's own version. If To equals From, it
+// is a file that the service may only read.
 type Relocation struct {
 	Service  string
 	From, To string
 }
 
 // ResolvePaths gives a stack its environment's own version of each host directory that belongs to another one. It
-// cannot do that for a network share or a file, and refuses those. running is the stack's deployed revision, or nil. homeToo says
-// that the home deploys from the same repository, so that a directory that nothing uses yet may be meant for it.
+// cannot do that for a network share or a database file, and refuses those. Other files become read-only.
+//
+// running is the stack's deployed revision, or nil. homeToo says that the home deploys from the same repository, so
+// that a directory that nothing uses yet may be meant for it.
 func (r Resolver) ResolvePaths(stack, running *swarm.Stack, homeToo bool) (moved []Relocation, refusals []Refusal) {
 	used, owners := placesOf(running), map[place]string{}
 	for _, peer := range r.Peers {
@@ -121,7 +131,12 @@ func (r Resolver) ResolvePaths(stack, running *swarm.Stack, homeToo bool) (moved
 			if !is || at < 0 || sharesPath(r.Grants, r.Scope, p) {
 				continue
 			}
-			if p.share || p.file {
+			if p.file {
+				mounts[j].ReadOnly = true
+				moved = append(moved, Relocation{service.Name, p.name, p.name})
+				continue
+			}
+			if p.share || p.database {
 				grant := swarm.Grant{Stack: swarm.StackName(r.Scope.Name), Rule: swarm.SharePath, Value: p.name}
 				refusals = append(refusals, Refusal{Key: "services." + service.Name + ".volumes", Text: fmt.Sprintf(
 					"%s belongs to environment %s; use a variable to give %s a path that contains its name, or have an admin run `%s`",

@@ -2,6 +2,7 @@ package separation
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -46,7 +47,9 @@ func used(stack *swarm.Stack) string {
 		names = append(names, a.Network)
 	}
 	for _, m := range task.Mounts {
-		names = append(names, m.Source)
+		if names = append(names, m.Source); m.ReadOnly && path.Ext(m.Source) != "" {
+			names = append(names, "(read-only)")
+		}
 	}
 	for _, f := range task.Files {
 		names = append(names, strings.TrimPrefix(f.Name, swarm.ExternalContent))
@@ -91,6 +94,9 @@ func TestNamesMeanTheEnvironmentsOwnResources(t *testing.T) {
 		{staging, "dir:/var/run/docker.sock", "", "", "/var/run/docker.sock"},
 		{staging, "nfs::/export", "", "", "refused: :/export belongs to environment production"},
 		{staging, "dir:/srv/app.db", "", "", "refused: /srv/app.db belongs to environment production"},
+		{staging, "dir:/etc/acme.json dir:/srv/staging.json", "", "", "/etc/acme.json (read-only) /srv/staging.json"},
+		{staging, "dir:/etc/acme.json", "ro:/etc/acme.json", "path=/etc/acme.json", "/etc/acme.json"},
+		{production, "dir:/etc/acme.json", "", "", "/etc/acme.json"},
 		{staging, "nfs::/export-staging", "", "", ":/export-staging"},
 	} {
 		r, stack := resolverFor(c.scope, c.grants), stackOf("shop", c.written)

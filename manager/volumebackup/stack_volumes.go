@@ -66,7 +66,7 @@ func (d *stackData) addMount(view *store.View, service swarm.Service, m swarm.Mo
 		d.skip(swarm.NewVolumeID(d.record.Name, m.Volume).Shown(), "it is a network share")
 	case m.Kind != swarm.MountVolume || m.Source == "":
 	case view.VolumeOwner(id) != d.record.Name:
-		d.skip(name, "it is an external volume; name it in a command of its own")
+		d.skip(name, "it is an external volume; name "+id.Shown()+" in a command of its own")
 	case service.Mode.PerNode() && len(kept) > 1:
 		d.skip(name, "each node of the global service "+service.Name+" has its own")
 	default:
