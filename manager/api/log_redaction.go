@@ -29,7 +29,7 @@ func (s *Server) logRedaction(ctx context.Context) func(swarm.LogLine) (swarm.Lo
 	}
 }
 
-// redactorFor knows the credentials of a task's stack as it runs now, and as it was last healthy. The task's record may
+// redactorFor knows the credentials of a task's stack in each revision of its history. The task's record may
 // be gone, but its ID begins with the name that the stack had.
 func (s *Server) redactorFor(ctx context.Context, task swarm.TaskID) (redactor *redact.Redactor, _ error) {
 	name := swarm.ServiceID(task).Stack()
@@ -38,11 +38,15 @@ func (s *Server) redactorFor(ctx context.Context, task swarm.TaskID) (redactor *
 			continue
 		}
 		shot, _ := s.snapshotOf(ctx, string(record.Name))
-		for _, revision := range slices.Compact([]swarm.Rendered{record.Accepted, record.Healthy}) {
+		revisions := []swarm.Rendered{record.Accepted, record.Healthy}
+		for _, ended := range record.History {
+			revisions = append(revisions, ended.To)
+		}
+		for _, revision := range slices.Compact(revisions) {
 			stack, _ := shot.ContentOf(revision)
 			for i := 0; stack != nil && i < len(stack.Services); i++ {
 				values, err := s.credentialsOf(ctx, stack.Services[i].Task)
-				if err != nil {
+				if err != nil && revision.Content == record.Accepted.Content { // the secrets of an earlier one may have been deleted
 					return nil, err
 				}
 				redactor = redactor.With(values)

@@ -55,6 +55,23 @@ func (s settingsCluster) managersFollowListenAddress() {
 	answers(s.manager, ":2390", "refused")
 }
 
+func (s settingsCluster) viewerReadsNoPasswordInLogs() {
+	s.on(s.manager, 0, "cluster", "set", "--api-listen", ":2380")
+	defer s.on(s.manager, 0, "cluster", "set", "--api-listen", "")
+	s.push("talker", 1, `environment: {DB_PASSWORD: "${DB_PASSWORD:?}", APP_VERSION: "${DB_PASSWORD}"}`) // the app logs its version
+	for _, password := range []string{"planted-first-1", "planted-second-2"} {
+		s.on(s.manager, 0, "var", "set", "talker", "DB_PASSWORD="+password)
+		s.shows("started "+password, "logs", "talker/web")
+		s.deployed("talker")
+	}
+	token := strings.TrimSpace(s.shell("gitswarm user add di --role viewer --expires 1d -q 2>/dev/null"))
+	logs := s.shell(fmt.Sprintf("GITSWARM_HOST=https://%s:2380 GITSWARM_TOKEN=%s GITSWARM_CA_PIN=%s gitswarm logs talker/web",
+		s.manager.Address, token, s.shows(`sha256:\w+`, "cluster", "inspect")[0]))
+	if strings.Contains(logs, "planted") || strings.Count(logs, "started (encrypted)") < 2 {
+		s.t.Errorf("want both passwords hidden, got:\n%s", logs)
+	}
+}
+
 // useACME makes the cluster order certificates from a local CA, and returns that CA's root.
 func (s settingsCluster) useACME() []byte {
 	program, err := acme.Build(s.t.Context(), s.t.TempDir())

@@ -48,6 +48,7 @@ func TestWorkflowClusterSettings(t *testing.T) {
 	run("NodeRefusalIsLiftedByItsGrant", settingsCluster.nodeRefusalIsLiftedByItsGrant)
 	run("DockerSocketWorksOnWorker", settingsCluster.dockerSocketWorksOnWorker)
 	run("ManagersFollowListenAddress", settingsCluster.managersFollowListenAddress)
+	run("ViewerReadsNoPasswordInLogs", settingsCluster.viewerReadsNoPasswordInLogs)
 	run("DomainServesAPI", settingsCluster.domainServesAPI)
 }
 
