@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/security/seal"
 	"github.com/gitswarm/gitswarm/internal/util/build"
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -40,12 +41,17 @@ func openNode(ctx context.Context, config Config, lacks func(context.Context, er
 	links, err := network.Open(ctx, network.Options{
 		Dir: filepath.Join(config.DataDir, "network"), RunDir: config.RunDir, Prefix: config.networkPrefix(), Log: config.Log,
 		Balancing: network.Balancing(config.Balancing), API: uint16(api), Proxy: []string{proxyArgument},
-		ProxyCrashed: config.crashHandler(proxyArgument),
+		ProxyCrashed: config.crashHandler(proxyArgument), Autolocked: config.isAutolocked,
 	})
 	if err != nil {
 		return nil, nil, errors.Join(err, containers.Close())
 	}
 	return containers, links, nil
+}
+
+func (c Config) isAutolocked() bool {
+	_, err := seal.Open(c.keysFile(), nil)
+	return errors.Is(err, seal.ErrLocked)
 }
 
 // networkPrefix begins the names of the daemon's links and nftables tables.

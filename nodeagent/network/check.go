@@ -68,6 +68,10 @@ func (n *Network) check(ctx context.Context, part func(spaces []string) []string
 		differ = n.differences()
 	}
 
+	if err := n.placeKeys(); err != nil {
+		return nil, fmt.Errorf("check network: %w", err)
+	}
+
 	var found []string
 	if time.Since(n.mapsChecked) >= mapAge {
 		if found, err = n.sockets.Drift(); err != nil {

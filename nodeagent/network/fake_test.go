@@ -124,7 +124,7 @@ func (*fakeNames) End()                              {}
 
 func newFakeNetwork(t *testing.T, k *fake) *Network {
 	dir, run := t.TempDir(), t.TempDir()
-	keys, err := loadKeys(run, dir)
+	keys, err := loadKeys(dir, run)
 	check(t, err)
 	return &Network{
 		options: Options{Dir: dir, RunDir: run, Prefix: "gs", MTU: 1500}, names: names{"gs"}, kernel: &observedKernel{kernel: k, have: kernelState{"": k.state[""]}, dirty: map[string]bool{}}, log: discard(), keys: keys,

@@ -20,12 +20,33 @@ import (
 )
 
 // keyFile begins the names of files with private keys; the edition follows. They
-// are in the form that `wg set … private-key FILE` takes, and are on disk, so that
-// a node rejoins its networks after a reboot without a manager. A stolen key decrypts no earlier traffic.
+// are in the form that `wg set … private-key FILE` takes.
 const keyFile = "wireguard."
 
+// keyDirs returns the directory of the private keys, and the one that must not have them. They are on disk, so that a
+// node rejoins its networks after a reboot without a manager, unless autolock promises that the disk has no key.
+func (o Options) keyDirs() (dir, other string) {
+	if o.Autolocked != nil && o.Autolocked() {
+		return o.RunDir, o.Dir
+	}
+	return o.Dir, o.RunDir
+}
+
+// placeKeys moves the private keys after autolock has been turned on or off.
+func (n *Network) placeKeys() error {
+	dir, other := n.options.keyDirs()
+	if len(n.keys) == 0 || filepath.Dir(n.keys[0].file) == filepath.Clean(dir) {
+		return nil
+	}
+	keys, err := loadKeys(dir, other)
+	if err == nil {
+		n.keys = keys
+	}
+	return err
+}
+
 // loadKeys reads this node's keys, by edition. A node that has none makes one.
-// Those in the folder former, where older builds kept them, are moved.
+// Those in the folder former are moved.
 func loadKeys(dir, former string) ([]ownKey, error) {
 	if err := moveKeys(former, dir); err != nil {
 		return nil, err
@@ -113,7 +134,8 @@ func (n *Network) renewKeys(cfg Config) error {
 	if err != nil || slices.ContainsFunc(n.keys, func(k ownKey) bool { return k.Edition == *wanted }) {
 		return err
 	}
-	key, err := makeKey(n.options.Dir, *wanted)
+	dir, _ := n.options.keyDirs()
+	key, err := makeKey(dir, *wanted)
 	if err != nil {
 		return err
 	}

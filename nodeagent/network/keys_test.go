@@ -1,9 +1,9 @@
 package network
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 )
 
@@ -26,15 +26,19 @@ func TestAKeyLeavesTheDiskAndStaysTheSame(t *testing.T) {
 	}
 }
 
-// TestARenewedKeyIsNotOnTheDisk covers the keys that managers ask for.
-func TestARenewedKeyIsNotOnTheDisk(t *testing.T) {
+func TestKeysAreOnDiskUnlessAutolockIsOn(t *testing.T) {
 	n := newFakeNetwork(t, newFake())
-	check(t, n.renewKeys(parseConfig(t, "node n1 192.0.2.1:4789 7")))
-	if len(n.keys) != 1 || n.keys[0].Edition == 0 {
-		t.Errorf("the keys are %v", n.keys)
-	}
-	left, err := os.ReadDir(n.options.Dir)
-	if err != nil || slices.ContainsFunc(left, func(e os.DirEntry) bool { return !e.IsDir() }) {
-		t.Errorf("on the disk are %v, %v", left, err)
+	for i, locked := range []bool{false, true, true, false} {
+		n.options.Autolocked = func() bool { return locked }
+		before := n.keys[0].NodeKey
+		check(t, n.placeKeys())
+		if n.keys[0].NodeKey != before {
+			t.Errorf("the key %v became %v", before, n.keys[0])
+		}
+		check(t, n.renewKeys(parseConfig(t, fmt.Sprint("node n1 192.0.2.1:4789 ", 7*(i+1)))))
+		onDisk, err := filepath.Glob(filepath.Join(n.options.Dir, keyFile+"*"))
+		if err != nil || len(n.keys) != 1 || n.keys[0].NodeKey == before || locked != (len(onDisk) == 0) {
+			t.Errorf("with autolock %t, the keys are %v, and the disk has %v: %v", locked, n.keys, onDisk, err)
+		}
 	}
 }

@@ -38,7 +38,9 @@ import (
 
 // Options say where a Network lives.
 type Options struct {
-	Dir       string       // required: state that outlives a reboot, with the private keys
+	Autolocked func() bool // optional: whether the node is a manager whose keys are locked
+
+	Dir       string       // required: state that outlives a reboot
 	RunDir    string       // required: namespaces below RunDir/netns; it must not outlive a reboot
 	Prefix    string       // begins the names of links: one to four of a–z and 0–9; empty means "gs"; one for each daemon on a host
 	HostNetNS string       // network namespace that is the host; empty means this process's own
@@ -177,7 +179,7 @@ func Open(ctx context.Context, o Options) (_ *Network, err error) {
 	if err = n.openSockets(); err != nil {
 		return nil, fmt.Errorf("open network: %w", err)
 	}
-	if n.keys, err = loadKeys(o.Dir, o.RunDir); err != nil {
+	if n.keys, err = loadKeys(o.keyDirs()); err != nil {
 		return nil, fmt.Errorf("open network: %w", err)
 	}
 	for _, key := range n.keys {
@@ -230,7 +232,7 @@ func (n *Network) Set(ctx context.Context, cfg Config) (reached Reached, err err
 
 func (n *Network) set(ctx context.Context, cfg Config) (Reached, error) {
 	n.undone = true
-	failed := errors.Join(n.kernel.refresh(ctx, n.kernel.dirtySpaces(), n.want), n.renewKeys(cfg), n.inheritPorts(cfg))
+	failed := errors.Join(n.kernel.refresh(ctx, n.kernel.dirtySpaces(), n.want), n.placeKeys(), n.renewKeys(cfg), n.inheritPorts(cfg))
 	n.firewall.gate = n.gateFor(cfg)
 	host := n.kernel.space("")
 	g := readUnderlay(n.names, cfg, n.keys, host, n.around)
