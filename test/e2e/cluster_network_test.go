@@ -127,11 +127,12 @@ func TestACheckOfANetworkNamesThePortThatAFirewallDrops(t *testing.T) {
 	// the other node has its address.
 	c.untilPrints(asked, "shop/web can reach shop/db", "network", "check", "shop/web", "shop/db", "--port", "8080")
 	t.Log("\n" + c.on(asked, 0, "network", "check", "shop/web", "shop/db", "--port", "8080"))
-	must(t, to.Silence(4789))
+	must(t, to.Silence(23770))
+	must(t, to.Silence(23771))
 	defer func() { must(t, to.Heal()) }()
 	said := c.on(asked, 1, "network", "check", "shop/web", "shop/db", "--port", "8080")
 	t.Log("\n" + said)
-	if want := fmt.Sprintf("→ open 4789/udp in every firewall between %s and %s", from.Name, to.Name); !strings.Contains(said, want) {
+	if want := fmt.Sprintf("→ open 23770/udp and 23771/udp in every firewall between %s and %s", from.Name, to.Name); !strings.Contains(said, want) {
 		t.Errorf("it does not say %q", want)
 	}
 }

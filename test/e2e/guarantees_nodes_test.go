@@ -104,7 +104,7 @@ func confinesSecret(s *plainStack) {
 
 // neverFallsBackToPlaintext blocks WireGuard on a node that forwards requests, and leaves VXLAN open.
 func neverFallsBackToPlaintext(s *plainStack) {
-	s.deploy(plainWeb("v1") + "networks: {default: {driver_opts: {encrypted: \"\"}}}\n")
+	s.deploy(plainWeb("v1"))
 	s.untilServes("v1")
 	forwarders := slices.Clone(s.Hosts)
 	var home *lab.Host
@@ -129,4 +129,7 @@ func neverFallsBackToPlaintext(s *plainStack) {
 	expect(s.t, "the page of "+home.Name, s.get(home, s.port, "/"), "hello from v1")
 	must(s.t, blocked.Heal())
 	s.untilServes("v1")
+	must(s.t, lab.Poll(s.t.Context(), plainTimeout, "the nodes report no faulty path", func() bool {
+		return !strings.Contains(s.run(0, "node", "ls", "-o", "json"), `"paths"`)
+	}))
 }

@@ -31,7 +31,7 @@ var guaranteeClaims = []struct {
 	{guarantee: "No Compose key is silently ignored", claim: "three verdicts", test: judgesEveryKey},
 	{guarantee: "Traffic goes to healthy replicas", claim: "every node", test: balancesOverListeningReplicas},
 	{guarantee: "Secrets reach only the nodes that need them", claim: "secret", test: confinesSecret},
-	{guarantee: "Secrets reach only the nodes that need them", claim: "network", test: neverFallsBackToPlaintext},
+	{guarantee: "Secrets reach only the nodes that need them", claim: "network", test: neverFallsBackToPlaintext, alone: true},
 }
 
 // TestGuaranteesHoldForPlainComposeFiles uses no x-gitswarm, deploy or healthcheck key. The claims share a cluster,
