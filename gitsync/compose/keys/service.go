@@ -246,7 +246,7 @@ func networkingKeys() []Row {
 func lifecycleKeys() []Row {
 	return []Row{
 		honoured("services.*.x-gitswarm", "gitswarm extensions for a service"),
-		honoured("services.*.x-gitswarm.allow", "the only services that may connect to this one: SERVICE, STACK/SERVICE, STACK/* or *. Its ports are then published only on loopback addresses, unless `published` is set"),
+		honoured("services.*.x-gitswarm.allow", "the only services that may connect to this one: SERVICE, STACK/SERVICE, `STACK/*` or `*`. Its ports are then published only on loopback addresses, unless `published` is set"),
 		honoured("services.*.x-gitswarm.published", "published ports are open to any client that can reach a node").of("true"),
 		honoured("services.*.x-gitswarm.published", "published ports are open only to the services in allow:").of("false"),
 		refused("services.*.x-gitswarm.published", "must be true or false"),
