@@ -116,7 +116,7 @@ func (t *term) obtainSeed(ctx context.Context, r recipe, near swarm.NodeID) (cop
 func (t *term) prepareSeed(ctx context.Context, r recipe, near swarm.NodeID) error {
 	result := make(chan error, 1)
 	ended := func(err error) { <-t.seeding; result <- err }
-	err := t.runOnLeader(context.WithoutCancel(ctx), func(ctx context.Context, t *term) error {
+	launched, err := t.submit(ctx, func(ctx context.Context, t *term) error {
 		view := t.Store.View()
 		job, err := t.newDrill(ctx, view, r.source, r.backup)
 		if err != nil {
@@ -135,6 +135,9 @@ func (t *term) prepareSeed(ctx context.Context, r recipe, near swarm.NodeID) err
 		}
 		return t.launch(ctx, job)
 	})
+	if err == nil {
+		err = <-launched // even after ctx has ended, because a launched drill calls ended itself
+	}
 	if err != nil {
 		ended(err)
 	}

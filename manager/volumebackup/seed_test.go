@@ -213,6 +213,19 @@ func TestVolumeThatIsAddedToARunningServiceIsSeeded(t *testing.T) {
 	})
 }
 
+// Lead waits for its jobs, so a job must not wait for Lead.
+func TestSeedIsAbandonedOnceItsTermHasEnded(t *testing.T) {
+	inSeedable(t, masked(dumps()), seeding.MaskedData, func(c seedable) {
+		c.stepDown()
+		ctx, cancel := context.WithCancel(c.Context())
+		cancel()
+		c.current.seeding <- struct{}{}
+		if err := c.current.prepareSeed(ctx, recipe{}, ""); !errors.Is(err, context.Canceled) || len(c.current.seeding) > 0 {
+			t.Errorf("got %v, with %d seeds being prepared", err, len(c.current.seeding))
+		}
+	})
+}
+
 // leadWith leads with another view of the tasks that mount a volume, until stop is called.
 func (c seedable) leadWith(users Users) (stop func()) {
 	ctx, cancel := context.WithCancel(c.Context())

@@ -155,16 +155,26 @@ func (t *term) tick(ctx context.Context) error {
 	return t.advanceRestores(ctx)
 }
 
-// runOnLeader runs the given function on the Lead goroutine and returns its result. It fails if
-// this manager is not the leader.
-func (m *Controller) runOnLeader(ctx context.Context, begin func(context.Context, *term) error) error {
+// submit hands a function to the Lead goroutine, which sends its result. It fails, and the function never runs, if
+// ctx ends first or this manager is not the leader.
+func (m *Controller) submit(ctx context.Context, begin func(context.Context, *term) error) (<-chan error, error) {
 	leading, stop := m.Store.WhileLeader(ctx)
 	defer stop()
 	result := make(chan error, 1)
 	select {
 	case m.calls <- func(ctx context.Context) string { result <- begin(ctx, m.current); return "" }:
+		return result, nil
 	case <-leading.Done():
-		return context.Cause(leading)
+		return nil, context.Cause(leading)
+	}
+}
+
+// runOnLeader runs the given function on the Lead goroutine and returns its result. It fails if
+// this manager is not the leader.
+func (m *Controller) runOnLeader(ctx context.Context, begin func(context.Context, *term) error) error {
+	result, err := m.submit(ctx, begin)
+	if err != nil {
+		return err
 	}
 	select {
 	case err := <-result:
